@@ -74,7 +74,19 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 	if i := slices.Index(names, "reaction"); i >= 0 && positions[i] < 0 {
 		return positions, f.checkOnlyLikes(first, positions)
 	}
+	if i := slices.Index(names, "dislikes"); i >= 0 && positions[i] < 0 {
+		return positions, f.checkNoDislikes(first)
+	}
 	return positions, nil
+}
+
+// checkNoDislikes refuses a file of totals whose dislikes may have another name. The import would store 0 dislikes.
+func (f Format) checkNoDislikes(first []string) error {
+	i := slices.IndexFunc(first, regexp.MustCompile(`(?i)dislike|down($|[^l])`).MatchString)
+	if _, confirmed := f.Columns["dislikes"]; confirmed || i < 0 {
+		return nil
+	}
+	return f.columnError(first, "column %d may hold the dislikes: add --columns dislikes=%[1]d, or --columns dislikes= to store none", i+1)
 }
 
 // checkOnlyLikes refuses a file in which no reaction column was found, if an unused column could hold the reactions.
@@ -85,8 +97,9 @@ func (f Format) checkOnlyLikes(first []string, positions []int) error {
 	}
 	_, confirmed := f.Columns["reaction"]
 	idOrTime := regexp.MustCompile(`(?i:^id|[_ ]id|[_ ]at)$|[a-z](Id|ID|At)$`)
+	meaningful := regexp.MustCompile(`(?i)reaction|type|kind|dislik|unlik|down|delet|remov`) // such as VoteTypeId or deleted_at
 	for i, name := range first {
-		if !confirmed && !slices.Contains(positions, i) && !idOrTime.MatchString(name) {
+		if !confirmed && !slices.Contains(positions, i) && (!idOrTime.MatchString(name) || meaningful.MatchString(name)) {
 			return f.columnError(first, "column %d may hold the reactions: add --columns reaction=%[1]d, or --columns reaction= if each line is a like", i+1)
 		}
 	}

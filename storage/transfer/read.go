@@ -262,15 +262,23 @@ func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (fu
 		number, text, err := next()
 		object, problem := parseObject(text)
 		l := line{number: number, problem: problem}
+		var added []string // later objects may have keys that the first one omits
+		for key := range object {
+			if !slices.Contains(keys, key) {
+				added = append(added, key)
+			}
+		}
+		slices.Sort(added)
 		for i, c := range columns {
-			key := c.names[0] // later objects may have a key that the first one omits
-			if positions[i] >= 0 {
-				key = keys[positions[i]]
-			} else if _, dropped := f.Columns[key]; dropped || object[key] == nil {
+			names, position := keys, positions[i]
+			if _, dropped := f.Columns[c.names[0]]; position < 0 && !dropped && added != nil {
+				names, position = added, indexOfName(added, c.names...)
+			}
+			if position < 0 {
 				l.fields[i] = c.absent
 				continue
 			}
-			if l.fields[i], problem = jsonText(object[key]); problem != nil {
+			if l.fields[i], problem = jsonText(object[names[position]]); problem != nil {
 				l.problem = fmt.Errorf("%s: %w", c.names[0], problem)
 			}
 		}

@@ -73,6 +73,8 @@ func TestUnreadableFileGetsOneErrorWithItsCause(t *testing.T) {
 		{Format{}, "user_id video_id\n1 2", "--delimiter"},
 		{Format{}, "userId;movieId\n1;2", `no column for video_id`},
 		{Format{}, "user_id,video_id,stars\n1,2,1", "column 3 may hold the reactions"},
+		{Format{}, "user_id,video_id,VoteTypeId\n1,2,3", "column 3 may hold the reactions"},
+		{Format{}, "user_id,video_id,deleted_at\n1,2,2020-01-01", "column 3 may hold the reactions"},
 		{Format{}, "user_id\tvideo_id\na\\\\b\t2", "--quoting backslash"},
 		{Format{}, header + "1,2,0,", `line 2: reaction: want a value that --like, --dislike or --none lists, have "0"`},
 		{Format{}, header + ",2,deleted,", "user_id: is empty"},
@@ -90,6 +92,23 @@ func TestUnreadableFileGetsOneErrorWithItsCause(t *testing.T) {
 		require.ErrorContains(t, err, c.cause)
 		require.Empty(t, rejected)
 	}
+}
+
+func TestReaderFindsKeysThatFirstObjectOmits(t *testing.T) {
+	t.Parallel()
+	next, err := Format{}.newReader(strings.NewReader(`{"user_id":1,"video_id":2}`+"\n"+`{"user_id":1,"video_id":3,"value":-1,"createdAt":0}`), reactionColumns())
+	require.NoError(t, err)
+	for _, want := range []fields{{"1", "2", "LIKE"}, {"1", "3", "-1", "0"}} {
+		l, err := next()
+		require.NoError(t, err)
+		require.Equal(t, want, l.fields)
+	}
+}
+
+func TestReaderRefusesTotalsWithUnusedDislikes(t *testing.T) {
+	t.Parallel()
+	_, err := Format{}.newReader(strings.NewReader("video_id,likes,downloads,downvotes\ncat,1,2,3"), totalsColumns())
+	require.ErrorContains(t, err, "column 4 may hold the dislikes")
 }
 
 func TestImportReadsJSONAfterShortFirstLine(t *testing.T) {
