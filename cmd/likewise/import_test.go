@@ -40,6 +40,8 @@ func TestImportReadsRealExportsWithFlagsAlone(t *testing.T) {
 		{"MySQL OUTFILE", "--quoting backslash --columns user_id=1,video_id=2,reaction=", "1\t@\ttwo\\\nlines\n2\t@\t\\N\n", 2, 0},
 		{"MySQL OUTFILE with quotes", "--columns user_id=2,video_id=3,reaction=4,created_at=5 --none 0", "1,\"ann\",\"@\",1,\\N\n2,\"bob\",\"@\",0,\"2024-05-01 12:00:00\"\n", 1, 0},
 		{"phpMyAdmin", "--columns video_id=post_id,reaction=status --like like --dislike dislike", "\"user_id\";\"post_id\";\"status\"\n\"1\";\"@\";\"like\"\n\"2\";\"@\";\"unlike\"\n\"3\";\"@\";\"dislike\"\n", 1, 1},
+		{"spaces after commas", "", "user_id, video_id\n1, @\n", 1, 0},
+		{"two joined files", "", "user_id,video_id,value\n1,@,1\nuser_id,video_id,value\n2,@,-1\n", 1, 1},
 		{"sqlite3", "--columns user_id=1,video_id=2,created_at=3", "1|@|1714564800\n2|@|1714564801\n", 2, 0},
 		{"sqlite3 -csv -header", "", "user_id,video_id,vote,timestamp\r\n1,@,1,1714564800000\r\n1,@,-1,1714564800001\r\n", 0, 1},
 		{"Rails", "--columns video_id=post_id", "id,user_id,post_id,created_at,updated_at\n1,1,@,2024-05-01 12:00:00 UTC,2024-05-01 12:00:00 UTC\n", 1, 0},

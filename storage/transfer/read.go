@@ -73,7 +73,7 @@ func (f Format) newReader(file io.Reader, columns []column) (func() (line, error
 	if f.Quoting == "backslash" || f.Quoting == "none" || utf8.RuneCountInString(f.Delimiter) > 1 {
 		return f.tableReader(f.unquotedRecords(in), columns)
 	}
-	return f.tableReader(f.csvRecords(in), columns)
+	return f.tableReader(f.csvRecords(in, first), columns)
 }
 
 // unreadable recognizes, by their start, the files that operators mistake for CSV. It returns advice, or "".
@@ -113,11 +113,14 @@ func detectDelimiter(first string) string {
 // isNull reports whether an unquoted value is the NULL of a database's export.
 func isNull(value string) bool { return value == `\N` || value == "NULL" }
 
-func (f Format) csvRecords(file io.Reader) func() (record, error) {
+func (f Format) csvRecords(file io.Reader, first string) func() (record, error) {
 	var unread bytes.Buffer // package csv does not tell whether a value was quoted
 	in := csv.NewReader(io.TeeReader(file, &unread))
 	in.Comma, _ = utf8.DecodeRuneInString(f.Delimiter)
 	in.FieldsPerRecord, in.ReuseRecord = -1, true
+	// An id may start with a space. The spaces are padding only if the first line has one after every delimiter.
+	in.TrimLeadingSpace = f.Delimiter != "\t" && strings.Contains(first, f.Delimiter) &&
+		strings.Count(first, f.Delimiter) == strings.Count(first, f.Delimiter+" ")
 	return func() (r record, err error) {
 		offset := in.InputOffset()
 		r.values, err = in.Read()
@@ -207,6 +210,10 @@ func (f Format) tableReader(next func() (record, error), columns []column) (func
 	if err != nil {
 		return nil, err
 	}
+	var header []string // joined files repeat their header
+	if firstIsRead {
+		header = slices.Clone(first.values)
+	}
 	footer := regexp.MustCompile(`^\(\d+ rows?\)$`) // psql prints it
 	return func() (line, error) {
 		if !firstIsRead {
@@ -214,7 +221,7 @@ func (f Format) tableReader(next func() (record, error), columns []column) (func
 			return f.pick(first, columns, positions), nil
 		}
 		r, err := next()
-		for err == nil && r.problem == nil && (!slices.ContainsFunc(r.values, isSet) || len(r.values) == 1 && footer.MatchString(r.values[0])) {
+		for err == nil && r.problem == nil && (!slices.ContainsFunc(r.values, isSet) || slices.Equal(r.values, header) || len(r.values) == 1 && footer.MatchString(r.values[0])) {
 			r, err = next()
 		}
 		if len(r.values) != len(first.values) && r.problem == nil {
