@@ -140,6 +140,7 @@ func TestDocumentedCommandsRun(t *testing.T) {
 		"likewise-demo.json": state.String(),
 		"mallory.jsonl":      `{"created_at":"2020-01-01T00:00:00Z","reaction":"LIKE","user_id":"mallory","video_id":"dog"}`,
 		"ratings.csv":        "userId,movieId,rating,timestamp\n7,31,4.5,1260759144\n",
+		"counters.csv":       "video_id,likes,dislikes\nowl,3,1\n",
 		"likes.csv":          "user_id,video_id,reaction,created_at\n42,dog,LIKE,2020-01-01T00:00:00Z\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))

@@ -18,7 +18,7 @@ import (
 
 // offPath are the statements that no request waits for.
 func offPath() []string {
-	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation"}
+	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up"}
 }
 
 // onReadConnections are the statements of the request path that read outside a
@@ -34,7 +34,7 @@ func ofMigrations() []string {
 
 // readRanges lists further statements that read a range of keys.
 func readRanges() []string {
-	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency"}
+	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts"}
 }
 
 // lookedUpBy are the columns that every scan of an index must be given.

@@ -52,6 +52,9 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 			return nil, fmt.Errorf("%w: --columns: want the fields %s, have %q", ErrFormat, strings.Join(names, ", "), name)
 		}
 	}
+	if names[0] == "user_id" && f.Columns["user_id"] == "" && indexOfName(first, "user_id") < 0 && indexOfName(first, "likes") >= 0 {
+		return nil, f.columnError(first, "no column for user_id: add --totals for a file of counts")
+	}
 	for i, c := range columns {
 		source, given := f.Columns[names[i]]
 		switch position, err := strconv.Atoi(source); {
@@ -71,8 +74,11 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 			return nil, f.columnError(first, "%s and %s have the same column: correct --columns", names[other], names[i])
 		}
 	}
-	if i := slices.Index(names, "reaction"); i >= 0 && positions[i] < 0 {
+	switch i := slices.Index(names, "reaction"); {
+	case i >= 0 && positions[i] < 0:
 		return positions, f.checkOnlyLikes(first, positions)
+	case i >= 0 && len(f.Like) == 0 && positions[i] == indexOfName(first, "rating", "stars"):
+		return nil, f.columnError(first, "1 may be the worst rating: name the likes, as in --like 4,5")
 	}
 	if i := slices.Index(names, "dislikes"); i >= 0 && positions[i] < 0 {
 		return positions, f.checkNoDislikes(first)

@@ -125,8 +125,12 @@ func (c *Import) printSummary(w io.Writer, summary transfer.Summary, elapsed tim
 	if c.JSON {
 		return cli.PrintJSON(w, summary)
 	}
-	_, err := fmt.Fprintf(w, "%d changed, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
-		summary.Changed, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, elapsed.Seconds())
+	verb := "changed"
+	if c.DryRun {
+		verb = "would change"
+	}
+	_, err := fmt.Fprintf(w, "%d %s, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
+		summary.Changed, verb, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, elapsed.Seconds())
 	return err
 }
 
