@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 	"likewise/storage/txn"
 )
 
@@ -14,7 +15,7 @@ type metrics struct {
 	batchSize, commit prometheus.Histogram
 	waiting           prometheus.Gauge
 	failures, lookUps *prometheus.CounterVec
-	negative          prometheus.Counter
+	retried, negative prometheus.Counter
 
 	changed, noOp, replayed, refused, failed, unknown prometheus.Counter // writes, by outcome
 }
@@ -25,7 +26,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		Name: "likewise_storage_writes_total",
 		Help: "Writes by outcome. Many noop or replayed writes mean that clients repeat requests. Unknown means that the database was lost during a commit.",
 	}, []string{"outcome"}).WithLabelValues
-	return &metrics{
+	m := &metrics{
 		changed: writes("changed"), noOp: writes("noop"), replayed: writes("replayed"), refused: writes("refused"), failed: writes("failed"), unknown: writes("unknown"),
 		batchSize: f.NewHistogram(prometheus.HistogramOpts{
 			Name: "likewise_storage_batch_writes", Buckets: prometheus.ExponentialBuckets(1, 2, 11),
@@ -45,11 +46,23 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		lookUps: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_storage_lookups_total", Help: "Look-ups of transactions with an unknown outcome, by result.",
 		}, []string{"found"}),
+		retried: f.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_storage_retried_writes_total",
+			Help: "Writes that returned to their queue after a failed transaction. A high rate means that the database is unavailable, or that conflicts repeat.",
+		}),
 		negative: f.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_storage_refused_negatives_total",
 			Help: "Transactions that the database refused because a count would have fallen below zero. Any value above 0 means that a count was wrong.",
 		}),
 	}
+	// Each series starts at 0, because rate() in Prometheus misses the event that creates a series.
+	for _, class := range []sqldb.Class{sqldb.Restart, sqldb.Outage, sqldb.Broken, sqldb.Unknown} {
+		m.failures.WithLabelValues(class.String())
+	}
+	for _, found := range []string{"applied", "not applied", "nothing"} {
+		m.lookUps.WithLabelValues(found)
+	}
+	return m
 }
 
 // outcomeOf returns the Prometheus counter for a write's outcome: changed, no-op, replayed, refused or unknown.

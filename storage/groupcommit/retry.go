@@ -223,6 +223,7 @@ func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Sl
 	}
 	q.waiting = slices.Insert(q.waiting, 0, writes...)
 	c.waiting += len(writes)
+	c.metrics.retried.Add(float64(len(writes)))
 	return len(writes) > 0
 }
 

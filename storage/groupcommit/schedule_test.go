@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -171,6 +172,7 @@ func TestBadWriteFailsOnlyOneSharedBatch(t *testing.T) {
 			sleep(time.Millisecond / 4)
 		}
 		writes.Wait()
+		require.Positive(t, testutil.ToFloat64(c.metrics.retried)) // R52
 	})
 	require.Equal(t, int64(1), sharedFailures.Load())
 }
