@@ -75,6 +75,5 @@ func (c cluster) node(name string) *node {
 // peersConfig returns a node's settings for calls between nodes, with a new certificate that the given CA signs.
 func peersConfig(t *testing.T, ca testkit.CA) *PeersConfig {
 	t.Helper()
-	cert, key := ca.Issue(t, PeerName)
-	return &PeersConfig{Listen: "127.0.0.1:0", CA: ca.PEM, Cert: cert, Key: key}
+	return &PeersConfig{Listen: "127.0.0.1:0", ReadTLS: ca.TLS(t, PeerName)}
 }

@@ -2,11 +2,14 @@ package regions
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"time"
 
+	"likewise/internal/tlsreload"
 	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/peer"
 )
 
 // HTTPConfig configures CORS, the Host check, HTTP caching and TLS on the users' and the operators' listener.
@@ -28,9 +31,9 @@ type HTTPConfig struct {
 	// 0 forbids caching.
 	CountsMaxAge time.Duration
 
-	// TLSCert and TLSKey are the certificate chain and its private key, in PEM.
-	// If both are empty, the node serves HTTP/1.1 and HTTP/2 in plaintext.
-	TLSCert, TLSKey []byte
+	// ReadTLS reads the certificate of both listeners. The node calls it again for new connections.
+	// If it is nil, the node serves HTTP/1.1 and HTTP/2 in plaintext.
+	ReadTLS tlsreload.ReadFunc
 
 	// IndexPage is the HTML document at the path "/". If it is nil, that path returns 404.
 	IndexPage []byte
@@ -49,18 +52,29 @@ func (c HTTPConfig) validate() error {
 	if c.CountsMaxAge < 0 || c.CountsMaxAge%time.Second != 0 {
 		errs = append(errs, fmt.Errorf("--counts-http-max-age: want whole seconds, or 0 to forbid caching, have %s", c.CountsMaxAge))
 	}
-	_, err := c.tlsConfig()
-	return errors.Join(append(errs, err)...)
+	if c.ReadTLS != nil {
+		_, err := c.ReadTLS()
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 // tlsConfig returns nil if the node serves plaintext.
-func (c HTTPConfig) tlsConfig() (*tls.Config, error) {
-	if len(c.TLSCert) == 0 && len(c.TLSKey) == 0 {
+func (c HTTPConfig) tlsConfig(deps Deps) (*tls.Config, error) {
+	if c.ReadTLS == nil {
 		return nil, nil
 	}
-	cert, err := tls.X509KeyPair(c.TLSCert, c.TLSKey)
+	source, err := tlsreload.New("api", c.ReadTLS, deps.Log, deps.Registerer)
 	if err != nil {
-		return nil, fmt.Errorf("--tls-cert: want a PEM certificate whose private key is in --tls-key: %w", err)
+		return nil, err
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}, nil
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return source.Certificate(), nil },
+	}, nil
+}
+
+// VerifyPeer returns nil if a node that trusts roots accepts the certificate chain of another node for the given usage.
+func VerifyPeer(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
+	return peer.Verify(chain, roots, usage)
 }

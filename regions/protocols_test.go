@@ -113,8 +113,7 @@ func TestTLSServesHTTP1AndHTTP2(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		ca, roots := testkit.NewCA(t), x509.NewCertPool()
 		require.True(t, roots.AppendCertsFromPEM(ca.PEM))
-		cert, key := ca.Issue(t, "api.example")
-		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.TLSCert, cfg.HTTP.TLSKey = cert, key })
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.ReadTLS = ca.TLS(t, "api.example") })
 		for _, major := range []int{1, 2} {
 			transport := newTransport(t)
 			transport.TLSClientConfig, transport.ForceAttemptHTTP2 = &tls.Config{RootCAs: roots, ServerName: "api.example"}, major == 2
@@ -127,14 +126,6 @@ func TestTLSServesHTTP1AndHTTP2(t *testing.T) {
 			require.Equal(t, major, resp.ProtoMajor)
 		}
 	})
-}
-
-func TestHTTPConfigRequiresMatchingCertificateAndKey(t *testing.T) {
-	t.Parallel()
-	cert, key := testkit.NewCA(t).Issue(t, "api.example")
-	require.NoError(t, HTTPConfig{TLSCert: cert, TLSKey: key}.validate())
-	require.ErrorContains(t, HTTPConfig{TLSCert: cert}.validate(), "--tls-cert")
-	require.ErrorContains(t, HTTPConfig{TLSCert: []byte("x"), TLSKey: key}.validate(), "--tls-cert")
 }
 
 // A client that closes only its sending side (a half-close) can still read, so it must get the outcome of its write.

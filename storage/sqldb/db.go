@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"likewise/internal/tlsreload"
 	"likewise/storage"
 	"likewise/storage/sqldb/pgsession"
 )
@@ -48,6 +49,7 @@ type DB struct {
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
+	tlsSource       *tlsreload.Source         // for Config.URL; nil if that URL names no TLS files
 	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	Log             *zap.Logger
@@ -95,7 +97,11 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	db.pooler = poolers[cfg.URL]
+	sources, err := tlsSources(cfg)
+	if err != nil {
+		return err
+	}
+	db.pooler, db.tlsSource = poolers[cfg.URL], sources[cfg.URL]
 	if db.SQL, err = NewCatalog(d.WithSchema(cfg.Schema)); err != nil {
 		return err
 	}
@@ -122,7 +128,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}
 		o := poolOptions{
 			settings: d.Settings(p.role, cfg.Timeouts), timeouts: cfg.Timeouts, size: p.size, shuffleHosts: d.gateways,
-			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url], tracer: cfg.Tracer,
+			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url], tlsSource: sources[p.url], tracer: cfg.Tracer,
 		}
 		switch p.role {
 		case poolHeartbeat: // no limit: other logins must not delay the heartbeat
@@ -169,6 +175,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 // Connect opens a connection outside the pools, with the given session settings.
 func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
 	cfg := db.Target.Config.Copy()
+	refreshTLS(cfg, db.tlsSource)
 	if err := db.pooler.Configure(ctx, cfg, settings); err != nil {
 		return nil, db.Target.Explain(ctx, err)
 	}
@@ -255,6 +262,8 @@ type poolOptions struct {
 	timeouts Timeouts
 	size     int
 	tracer   pgx.QueryTracer
+	// tlsSource, if not nil, has the current content of the TLS files that the URL names.
+	tlsSource *tlsreload.Source
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
 	// fallback, if not nil, sends new connections to Config.URL while the pool's own URL is wrong.
@@ -269,9 +278,10 @@ type poolOptions struct {
 	writes bool
 }
 
-// prepare sets the host order, session settings and dialer of a new connection. It is the pool's
+// prepare sets the certificates, host order, session settings and dialer of a new connection. It is the pool's
 // BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
+	refreshTLS(cfg, o.tlsSource)
 	if o.fallback != nil && o.fallback.isWrong(ctx, cfg) {
 		*cfg, o.pooler = *o.fallback.db.primaryConfig(), o.fallback.db.pooler
 	}

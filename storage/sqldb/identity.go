@@ -142,6 +142,7 @@ func (u *secondURL) isWrong(ctx context.Context, cfg *pgx.ConnConfig) bool {
 // primaryConfig returns the configuration of a connection through Config.URL. Its login updates the database's identity.
 func (db *DB) primaryConfig() *pgx.ConnConfig {
 	cfg := db.Target.Config.Copy()
+	refreshTLS(cfg, db.tlsSource)
 	cfg.ValidateConnect = db.Primary.ValidateConnect
 	return cfg
 }

@@ -1,6 +1,5 @@
 # cert-manager issues these certificates through ../issuer. All regions share one CA.
-# Processes read certificates only at startup. After a renewal, restart both StatefulSets
-# within 30 days, before the old certificates expire.
+# Likewise reloads a renewed certificate. CockroachDB needs SIGHUP: see ../../docs/tls.md.
 
 # Likewise nodes use this certificate as client and as server when they call each other.
 apiVersion: cert-manager.io/v1

@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
 
+	"likewise/internal/tlsreload"
 	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
@@ -45,10 +47,9 @@ type Config struct {
 	// Listener is a TCP listener for other nodes. The node's server owns it, and adds TLS.
 	Listener net.Listener
 
-	// CA holds the certificates of the CA that all nodes trust. Cert and Key are this node's
-	// certificate chain and private key. The certificate must be valid for CertificateName, both
-	// for a server and for a client. All three fields are PEM, and are required.
-	CA, Cert, Key []byte
+	// ReadTLS reads this node's certificate and the CAs that it trusts. The node calls it again for new connections.
+	// The certificate must be valid for CertificateName, both for a server and for a client. Required.
+	ReadTLS tlsreload.ReadFunc
 
 	// Proxy is an HTTP proxy that tunnels the connections to other nodes with CONNECT. If it is
 	// nil, the node connects directly, regardless of environment variables.
@@ -78,6 +79,8 @@ type Deps struct {
 	ReportHops bool
 	// Observer counts and logs the calls from other nodes.
 	Observer *rpc.Observer
+	// Log receives the changes of the TLS files.
+	Log *zap.Logger
 	// Registerer is the Prometheus registry for the Router's metrics. If it is nil, the metrics are not exported.
 	Registerer prometheus.Registerer
 }
@@ -112,41 +115,43 @@ func (c *Config) Validate() error {
 	if c.HopTimeout < 0 {
 		errs = append(errs, fmt.Errorf("--peer-timeout: want more than 0, have %s", c.HopTimeout))
 	}
-	_, err := c.tlsConfig()
+	_, err := c.ReadTLS()
 	return errors.Join(append(errs, err)...)
 }
 
 func (c *Config) hopTimeout() time.Duration { return cmp.Or(c.HopTimeout, defaultHopTimeout) }
 
-// tlsConfig returns the TLS configuration for both ends of a connection. Each end accepts only a certificate that
-// c.CA has issued for CertificateName. Checking the name keeps out other services that use the same CA.
-func (c *Config) tlsConfig() (*tls.Config, error) {
-	cert, err := tls.X509KeyPair(c.Cert, c.Key)
-	if err != nil {
-		err = fmt.Errorf("--peer-cert: want a PEM certificate whose private key is in --peer-key: %w", err)
-	}
-	authority := x509.NewCertPool()
-	if !authority.AppendCertsFromPEM(c.CA) {
-		err = errors.Join(err, errors.New("--peer-ca: want at least one PEM certificate"))
-	}
-	if err != nil {
-		return nil, err
-	}
+// tlsConfig returns the TLS configuration for one end of a connection. The other end's certificate must allow usage.
+// [Verify] replaces the check of crypto/tls, because a client's RootCAs cannot change.
+func tlsConfig(source *tlsreload.Source, usage x509.ExtKeyUsage) *tls.Config {
 	return &tls.Config{
-		MinVersion:   tls.VersionTLS13,
-		NextProtos:   []string{"h2"},
-		Certificates: []tls.Certificate{cert},
-		RootCAs:      authority,
-		ServerName:   CertificateName,
-		ClientCAs:    authority,
-		ClientAuth:   tls.RequireAndVerifyClientCert,
+		MinVersion:           tls.VersionTLS13,
+		NextProtos:           []string{"h2"},
+		ServerName:           CertificateName,
+		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return source.Certificate(), nil },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return source.Certificate(), nil },
+		ClientAuth:           tls.RequireAnyClientCert,
+		InsecureSkipVerify:   true, //nolint:gosec // VerifyConnection checks every connection, also a resumed one
 		VerifyConnection: func(state tls.ConnectionState) error {
-			if err := state.PeerCertificates[0].VerifyHostname(CertificateName); err != nil {
-				return fmt.Errorf("the certificate does not belong to a node: %w", err)
-			}
-			return nil
+			return Verify(state.PeerCertificates, source.Config().RootCAs, usage)
 		},
-	}, nil
+	}
+}
+
+// Verify accepts only a chain that a CA in roots has issued for CertificateName and usage. Checking the name keeps out
+// other services that use the same CA.
+func Verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
+	if len(chain) == 0 || roots == nil { // x509 would replace nil by the machine's CAs
+		return errors.New("the certificate or the CA is missing")
+	}
+	intermediates := x509.NewCertPool()
+	for _, cert := range chain[1:] {
+		intermediates.AddCert(cert)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		DNSName: CertificateName, Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage},
+	})
+	return err
 }
 
 func onlyHTTP2() *http.Protocols {

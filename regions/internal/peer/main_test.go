@@ -125,8 +125,7 @@ func runInCluster(t *testing.T, name string, regions []routing.Region, test func
 }
 
 func (c *cluster) config(name string) *Config {
-	cert, key := c.ca.Issue(c.t, CertificateName)
-	return &Config{CA: c.ca.PEM, Cert: cert, Key: key, Dial: c.network.Dialer(name)}
+	return &Config{ReadTLS: c.ca.TLS(c.t, CertificateName), Dial: c.network.Dialer(name)}
 }
 
 func (c *cluster) startNode(name string, region routing.Region) *node {
@@ -140,7 +139,7 @@ func (c *cluster) startNode(name string, region routing.Region) *node {
 	n.Router, err = New(c.config(name), Deps{
 		Node: name, Region: region, Routes: n.routes, Store: n.store, DatabaseDown: n.databaseDown.Load,
 		OnCommit: func(storage.VideoID, storage.Result) {}, Deadline: 5 * time.Second, MaxDeadline: 30 * time.Second,
-		Observer: rpc.NewObserver(zap.NewNop(), n.registry), Registerer: n.registry,
+		Observer: rpc.NewObserver(zap.NewNop(), n.registry), Log: zap.NewNop(), Registerer: n.registry,
 	})
 	require.NoError(c.t, err)
 	n.ConfigureServer(n.server)

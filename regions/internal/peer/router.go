@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"likewise/internal/tlsreload"
 	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
 	"likewise/routing"
@@ -49,11 +51,12 @@ func New(cfg *Config, deps Deps) (*Router, error) {
 	if cfg == nil {
 		return r, nil
 	}
-	var err error
-	if r.tls, err = cfg.tlsConfig(); err != nil {
+	source, err := tlsreload.New("peer", cfg.ReadTLS, deps.Log, deps.Registerer)
+	if err != nil {
 		return nil, err
 	}
-	r.client = newClient(cfg, r.tls.Clone(), r.health, attempts)
+	r.tls = tlsConfig(source, x509.ExtKeyUsageClientAuth)
+	r.client = newClient(cfg, tlsConfig(source, x509.ExtKeyUsageServerAuth), r.health, attempts)
 	return r, nil
 }
 

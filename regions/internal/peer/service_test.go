@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -68,7 +69,7 @@ func TestServiceAcceptsOnlyNodes(t *testing.T) {
 		"plaintext HTTP/2":            nil,
 	} {
 		runInCluster(t, name, oneRegion, func(t *testing.T, c *cluster) {
-			config, err := c.config("client").tlsConfig()
+			config, err := c.config("client").ReadTLS()
 			require.NoError(t, err)
 			transport, scheme := &http.Transport{DialContext: c.network.Dialer("client"), TLSClientConfig: config, Protocols: onlyHTTP2()}, "http://"
 			defer transport.CloseIdleConnections()
@@ -83,6 +84,28 @@ func TestServiceAcceptsOnlyNodes(t *testing.T) {
 			require.Equal(t, name == "node", strings.Contains(c.home.metrics(), "PeerService/Probe"), "the call reaches the handler")
 		})
 	}
+}
+
+func TestClientRefusesServerThatIsNoNode(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		for name, read := range map[string]func() (*tls.Config, error){
+			"node":                           c.ca.TLS(t, CertificateName),
+			"node of another CA":             testkit.NewCA(t).TLS(t, CertificateName),
+			"another service of the same CA": c.ca.TLS(t, "billing.example.internal"),
+		} {
+			config, err := read()
+			require.NoError(t, err)
+			clientEnd, serverEnd := net.Pipe()
+			go func() {
+				_ = tls.Server(serverEnd, config).Handshake() // the client's result decides
+				serverEnd.Close()
+			}()
+			require.NoError(t, clientEnd.SetDeadline(time.Now().Add(time.Second))) // a pipe has no buffer for the client's alert
+			err = tls.Client(clientEnd, c.front.client.transport.TLSClientConfig).Handshake()
+			clientEnd.Close()
+			require.Equal(t, name == "node", err == nil, "%s: %v", name, err)
+		}
+	})
 }
 
 // A forwarding node may send a request's HTTP headers, and then time out before it sends the body. The receiving

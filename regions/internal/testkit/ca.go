@@ -3,6 +3,7 @@ package testkit
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -47,6 +48,18 @@ func (ca CA) Issue(tb testing.TB, name string) (cert, key []byte) {
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(tb, err)
 	return EncodePEM("CERTIFICATE", signed.Raw), EncodePEM("PRIVATE KEY", der)
+}
+
+// TLS returns a function that returns one certificate for a DNS name, and trusts ca.
+func (ca CA) TLS(tb testing.TB, name string) func() (*tls.Config, error) {
+	tb.Helper()
+	pair, err := tls.X509KeyPair(ca.Issue(tb, name))
+	require.NoError(tb, err)
+	roots := x509.NewCertPool()
+	roots.AddCert(ca.cert)
+	return func() (*tls.Config, error) {
+		return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, ServerName: name, MinVersion: tls.VersionTLS13}, nil
+	}
 }
 
 func (ca CA) sign(tb testing.TB, template *x509.Certificate, key ed25519.PrivateKey) *x509.Certificate {

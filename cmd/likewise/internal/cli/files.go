@@ -1,10 +1,17 @@
 package cli
 
 import (
+	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"io"
+	"net"
 	"os"
+
+	"go.uber.org/zap"
+
+	"likewise/internal/tlsreload"
 )
 
 // ReadFile reads a file of settings, keys or certificates. It refuses a file of more than 1 MiB.
@@ -22,9 +29,28 @@ func ReadFile(path string) ([]byte, error) {
 	return raw, err
 }
 
-// ReadCA reads the PEM certificates in the file that a flag names. For an empty path it returns nil, which
+// DialFunc opens a connection.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// TLSDialer returns a function that opens TLS connections, and offers the given application protocols. Each connection
+// trusts the CAs that are currently in the file that a flag names.
+func TLSDialer(flag, path string, protocols ...string) (DialFunc, error) {
+	source, err := tlsreload.New(flag, func() (*tls.Config, error) {
+		roots, err := readCA(flag, path)
+		return &tls.Config{RootCAs: roots, NextProtos: protocols, MinVersion: tls.VersionTLS12}, err
+	}, zap.NewNop(), nil)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: CallTimeout}, Config: source.Config()}
+		return dialer.DialContext(ctx, network, addr)
+	}, nil
+}
+
+// readCA reads the PEM certificates in the file that a flag names. For an empty path it returns nil, which
 // makes TLS trust the machine's CAs.
-func ReadCA(flag, path string) (*x509.CertPool, error) {
+func readCA(flag, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}

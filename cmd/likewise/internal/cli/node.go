@@ -90,7 +90,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	if isDemo {
 		f.SigningFlags = SigningFlags{} // the demo accepts only the development secret
 	}
-	roots, err := ReadCA("ca", f.CA)
+	dial, err := TLSDialer("ca", f.CA, "h2", "http/1.1")
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 		return f.Token, nil
 	}
 	node.client = &http.Client{Timeout: CallTimeout, Transport: &http.Transport{
-		TLSClientConfig:   &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		DialTLSContext:    dial,
 		ForceAttemptHTTP2: true,
 		HTTP2:             &http.HTTP2Config{SendPingTimeout: CallTimeout}, // otherwise retries would reuse a dead connection
 	}}

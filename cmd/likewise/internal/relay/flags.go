@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"crypto/tls"
 	"fmt"
 	"os"
 	"strings"
@@ -98,8 +97,7 @@ type kafkaFlags struct {
 
 func (f kafkaFlags) config() (cfg KafkaConfig, err error) {
 	if f.TLS || f.CA != "" {
-		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-		if cfg.TLS.RootCAs, err = cli.ReadCA("kafka-ca", f.CA); err != nil {
+		if cfg.Dial, err = cli.TLSDialer("kafka-ca", f.CA); err != nil {
 			return cfg, err
 		}
 	}

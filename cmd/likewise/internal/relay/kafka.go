@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"regexp"
 	"strings"
@@ -27,8 +28,8 @@ const (
 
 // KafkaConfig says how to connect to the brokers.
 type KafkaConfig struct {
-	TLS  *tls.Config    // nil means no TLS
-	SASL sasl.Mechanism // nil means no authentication
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) // nil means TCP without TLS
+	SASL sasl.Mechanism                                                    // nil means no authentication
 }
 
 // kafka writes events to one topic. Its producer is idempotent, so the producer's retries keep the order of records.
@@ -49,7 +50,7 @@ func NewKafka(ctx context.Context, to *url.URL, cfg KafkaConfig, log *zap.Logger
 	k := &kafka{topic: strings.TrimPrefix(to.Path, "/"), log: log}
 	k.options = []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(to.Host, ",")...),
-		kgo.DialTLSConfig(cfg.TLS),
+		kgo.Dialer(cfg.Dial),
 		kgo.ClientID("likewise-relay"),
 		kgo.DefaultProduceTopic(k.topic),
 		kgo.MetadataMinAge(250 * time.Millisecond), // by default, a retry waits up to 5 s for a partition's new leader

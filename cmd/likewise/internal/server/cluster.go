@@ -3,8 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"net/url"
 
@@ -54,35 +52,14 @@ func (c *Serve) peersConfig() (*regions.PeersConfig, error) {
 	if c.single() {
 		return nil, nil
 	}
-	ca, caErr := readFile("peer-ca", c.PeerCA)
-	cert, certErr := readFile("peer-cert", c.PeerCert)
-	key, keyErr := readFile("peer-key", c.PeerKey)
-	cfg := &regions.PeersConfig{Listen: c.PeerListen, CA: ca, Cert: cert, Key: key, HopTimeout: c.PeerTimeout}
+	cfg := &regions.PeersConfig{Listen: c.PeerListen, ReadTLS: c.readPeerTLS, HopTimeout: c.PeerTimeout}
 	if c.PeerProxy != "" {
 		var err error
 		if cfg.Proxy, err = url.Parse(c.PeerProxy); err != nil {
 			return nil, cli.FlagErrorf("peer-proxy", "want http://host:port") // err may contain a password
 		}
 	}
-	return cfg, cmp.Or(caErr, certErr, keyErr)
-}
-
-// checkPeerCert refuses a certificate that other nodes would not accept.
-func checkPeerCert(cfg *regions.PeersConfig) error {
-	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
-	roots.AppendCertsFromPEM(cfg.CA)
-	intermediates.AppendCertsFromPEM(cfg.Cert)
-	pair, err := tls.X509KeyPair(cfg.Cert, cfg.Key)
-	if err != nil {
-		return cli.WrapFlag("peer-cert", err)
-	}
-	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		options := x509.VerifyOptions{DNSName: regions.PeerName, Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
-		if _, err := pair.Leaf.Verify(options); err != nil {
-			return cli.FlagErrorf("peer-cert", "other nodes would refuse it; want a certificate that a CA in --peer-ca signed for %s, for client and server use: %w", regions.PeerName, err)
-		}
-	}
-	return nil
+	return cfg, nil
 }
 
 // gossipConfig returns a validated configuration. Its incarnation and topology are placeholders, which the node

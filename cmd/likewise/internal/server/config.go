@@ -43,9 +43,6 @@ func (c *Serve) config() (cfg config, err error) {
 	if err := cfg.server.Validate(); err != nil || c.single() {
 		return cfg, err
 	}
-	if err := checkPeerCert(cfg.server.Peers); err != nil {
-		return cfg, err
-	}
 	cfg.gossip, err = c.gossipConfig()
 	return cfg, err
 }
@@ -93,13 +90,15 @@ func (c *Serve) serverConfig() (regions.Config, error) {
 }
 
 func (c *Serve) httpConfig() (regions.HTTPConfig, error) {
-	cert, certErr := readFile("tls-cert", c.TLSCert)
-	key, keyErr := readFile("tls-key", c.TLSKey)
-	page, pageErr := readFile("index-page", c.IndexPage)
-	return regions.HTTPConfig{
+	page, err := readFile("index-page", c.IndexPage)
+	cfg := regions.HTTPConfig{
 		CORSOrigins: c.CORSOrigins, AllowedHosts: c.AllowedHosts, CheckPublicHost: c.usesDevSecret(),
-		CountsMaxAge: c.CountsHTTPMaxAge, TLSCert: cert, TLSKey: key, IndexPage: page,
-	}, cmp.Or(certErr, keyErr, pageErr)
+		CountsMaxAge: c.CountsHTTPMaxAge, IndexPage: page,
+	}
+	if c.TLSCert != "" || c.TLSKey != "" {
+		cfg.ReadTLS = c.readAPITLS
+	}
+	return cfg, err
 }
 
 func (c *Serve) authConfig() auth.Config {
@@ -133,7 +132,7 @@ func readFile(flag, path string) ([]byte, error) {
 		return nil, nil
 	}
 	content, err := cli.ReadFile(path)
-	if err == nil && len(content) == 0 { // an empty certificate and key would turn TLS off
+	if err == nil && len(content) == 0 {
 		err = errors.New(path + " is empty")
 	}
 	return content, cli.WrapFlag(flag, err)
