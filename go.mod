@@ -23,6 +23,7 @@ require (
 	github.com/jackc/pgx/v5 v5.12.0 // PostgreSQL and CockroachDB, with pipelined batches
 	github.com/maypok86/otter/v2 v2.4.0 // a bounded cache without a lock
 	github.com/prometheus/client_golang v1.25.0 // metrics
+	github.com/prometheus/client_model v0.6.3 // the gathered metrics that the status page reads
 	github.com/prometheus/common v0.72.0 // tests: parses the metrics of a running node
 	github.com/prometheus/procfs v0.22.0 // the CPU time of the processes that a benchmark measures
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript runs command lines and checks their output
@@ -74,7 +75,6 @@ require (
 	github.com/mitchellh/colorstring v0.0.0-20190213212951-d06e56a500db // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/pierrec/lz4/v4 v4.1.33 // indirect
-	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect

@@ -18,6 +18,7 @@ import (
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/peer"
 	"likewise/regions/limits"
+	"likewise/regions/status"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/erasure"
@@ -162,6 +163,8 @@ type Deps struct {
 	UserData api.UserData
 	// Outage returns the length of the primary database's current outage, or 0 while the database accepts writes.
 	Outage func() time.Duration
+	// DescribeDatabase reads the database's part of the status page.
+	DescribeDatabase func(context.Context) status.Database
 	// AnnounceLeaving asks the other nodes to send no new calls to this node. The Server calls it when the drain begins.
 	AnnounceLeaving func(context.Context) error
 	// Service, if set, replaces the real ReactionService. Benchmarks set a stub here to measure only the HTTP handling

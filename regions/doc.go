@@ -3,7 +3,7 @@
 //
 // # Packages
 //
-// In this table, a package imports only packages from the rows below its own. The packages auth and limits
+// In this table, a package imports only packages from the rows below its own. The packages auth, limits and status
 // are in this directory. The other packages of rows 1 to 4 are in internal/.
 //
 //	5  regions     this package
@@ -13,6 +13,7 @@
 //	2  rpc         holds the interceptors and the error table
 //	1  auth        identifies the caller
 //	   limits      limits the rate of each client
+//	   status      describes the cluster and finds its problems
 //	   countcache  returns counts as fresh as the caller asks
 //	   watch       pushes changed counts to streams
 //	   graceful    shuts an HTTP server down without a failed request

@@ -14,6 +14,7 @@ import (
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/gateway"
 	"likewise/regions/internal/rpc"
+	"likewise/regions/status"
 )
 
 // opsEndpoints returns the endpoints of the operators' listener. They include the users' endpoints, so that a tool such
@@ -30,6 +31,7 @@ func (s *Server) opsEndpoints() gateway.Config {
 	cfg.Pages["/debug/pprof/profile"] = s.untilDrain(http.HandlerFunc(pprof.Profile))
 	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))
 	cfg.Pages["/debug/routes"] = http.HandlerFunc(s.router.ServeRoutes)
+	cfg.Pages[status.Path] = http.HandlerFunc(s.serveStatus)
 	if s.deps.Gatherer != nil {
 		cfg.Pages["/metrics"] = promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{})
 	}

@@ -90,7 +90,7 @@ func (s *Server) buildComponents() (err error) {
 func (s *Server) peerDeps() peer.Deps {
 	deps := peer.Deps{
 		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes, Store: s.deps.Store,
-		DatabaseDown: s.databaseDown, OnCommit: s.counts.ApplyWrite,
+		DatabaseDown: s.databaseDown, OnCommit: s.counts.ApplyWrite, Health: s.ownHealth,
 		Deadline: s.cfg.Deadline, MaxDeadline: s.cfg.MaxDeadline, ReportHops: s.cfg.ReportHops,
 		Observer: s.observer, Log: s.deps.Log, Registerer: s.deps.Registerer,
 	}

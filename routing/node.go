@@ -50,6 +50,10 @@ type Node struct {
 	// It comes from the database, never from the node's clock.
 	Incarnation uint64
 	State       State
+	// Left is true for a Dead node that announced its shutdown.
+	Left bool
+	// Version is the version of the node's binary.
+	Version string
 }
 
 // Validate checks that n is valid as a node's description of itself, which excludes the state Dead. The error

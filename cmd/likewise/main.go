@@ -47,6 +47,7 @@ type commands struct {
 	Serve       server.Serve       `cmd:"" group:"Run nodes:" help:"Run a node."`
 	Migrate     server.Migrate     `cmd:"" group:"Run nodes:" help:"Create or upgrade the tables."`
 	Topology    server.Topology    `cmd:"" group:"Run nodes:" help:"Show or change the regions and the counting mode."`
+	Status      server.Status      `cmd:"" group:"Run nodes:" help:"Show the nodes, the database and their problems."`
 	Healthcheck server.Healthcheck `cmd:"" group:"Run nodes:" help:"Check that a node is healthy."`
 	Relay       relay.Command      `cmd:"" group:"Run nodes:" help:"Deliver every change to Kafka or to a webhook."`
 

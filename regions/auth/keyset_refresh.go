@@ -116,6 +116,9 @@ func (a *Authenticator) LoadKeys(ctx context.Context) error {
 	return nil
 }
 
+// KeysMissing reports whether a configured key set has never been loaded.
+func (a *Authenticator) KeysMissing() bool { return a.keys.current.Load().incomplete }
+
 // Run reloads the key sets periodically until ctx ends. It then cancels the loads in flight and
 // waits for them. After Run has returned, the Authenticator keeps its last keys. Call Run once.
 func (a *Authenticator) Run(ctx context.Context) {

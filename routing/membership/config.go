@@ -76,7 +76,7 @@ func (c GossipConfig) Validate() error {
 	if err := c.Self.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("Self: %w", err))
 	}
-	longest := entry{Region: c.Self.Region, PeerAddr: c.Self.PeerAddr, TopologyEpoch: math.MaxInt64, TopologyHash: math.MaxUint64}
+	longest := entry{Region: c.Self.Region, PeerAddr: c.Self.PeerAddr, Version: c.Self.Version, TopologyEpoch: math.MaxInt64, TopologyHash: math.MaxUint64}
 	if excess := len(longest.encode()) - maxMetadataSize; excess > 0 {
 		errs = append(errs, fmt.Errorf("--peer-advertise: the address is %d bytes too long for gossip", excess))
 	}

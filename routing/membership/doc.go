@@ -3,7 +3,7 @@
 //
 // # Gossip
 //
-// Each node publishes an entry: its region, peer address, state and topology epoch. The library
+// Each node publishes an entry: its region, peer address, state, version and topology epoch. The library
 // hashicorp/memberlist carries the entry as the node's metadata. The library encrypts and broadcasts updates,
 // discards outdated updates, and recovers lost updates. To gossip a new field, add the field to the struct
 // [entry].

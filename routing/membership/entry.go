@@ -35,6 +35,7 @@ type entry struct {
 	Region   routing.Region `json:"region"`
 	PeerAddr string         `json:"peer_addr"`
 	State    routing.State  `json:"state"`
+	Version  string         `json:"version,omitempty"`
 	// TopologyEpoch and TopologyHash identify the topology that the node uses.
 	TopologyEpoch int64  `json:"epoch"`
 	TopologyHash  uint64 `json:"hash"`
@@ -62,9 +63,9 @@ func (m member) hasEntry() bool { return m.entry != entry{} }
 
 // node converts m to a routing.Node. The node's state is Dead if m is not alive.
 func (m member) node() routing.Node {
-	n := routing.Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State}
+	n := routing.Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State, Version: m.Version}
 	if !m.alive() {
-		n.State = routing.Dead
+		n.State, n.Left = routing.Dead, m.State == routing.Leaving
 	}
 	return n
 }

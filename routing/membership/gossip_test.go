@@ -50,7 +50,7 @@ func TestLeaveReturnsAfterTheOtherNodesKnow(t *testing.T) {
 		}
 
 		require.NoError(t, leaver.stop())
-		awaitAll(nodes[:2], time.Second, lists(leaver, routing.Dead))
+		awaitAll(nodes[:2], time.Second, listsAsLeft(leaver))
 	})
 }
 
@@ -83,7 +83,7 @@ func TestRunAnnouncesLeavingBeforeItStops(t *testing.T) {
 		nodes[2].cancel()
 		awaitAll(nodes[:1], time.Second, lists(nodes[2], routing.Leaving))
 		require.NoError(t, nodes[2].stop())
-		awaitAll(nodes[:2], time.Second, lists(nodes[2], routing.Dead))
+		awaitAll(nodes[:2], time.Second, listsAsLeft(nodes[2]))
 	})
 }
 

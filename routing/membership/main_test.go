@@ -266,4 +266,11 @@ func lists(n *testNode, want routing.State) func(*snapshot) bool {
 	return func(s *snapshot) bool { return slices.Contains(s.routes.Nodes(), node) }
 }
 
+// listsAsLeft is like lists, for a dead node that announced its shutdown.
+func listsAsLeft(n *testNode) func(*snapshot) bool {
+	node := n.cfg.Self
+	node.State, node.Left = routing.Dead, true
+	return func(s *snapshot) bool { return slices.Contains(s.routes.Nodes(), node) }
+}
+
 func (n *testNode) logCount(snippet string) int { return n.logs.FilterMessageSnippet(snippet).Len() }

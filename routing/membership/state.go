@@ -33,7 +33,7 @@ func newState(self routing.Node, topology routing.Topology) state {
 	s := state{
 		self: member{
 			identity: identity{self.Name, self.Incarnation},
-			entry:    entry{Region: self.Region, PeerAddr: self.PeerAddr, State: self.State},
+			entry:    entry{Region: self.Region, PeerAddr: self.PeerAddr, State: self.State, Version: self.Version},
 		},
 		others: make(map[identity]member),
 	}

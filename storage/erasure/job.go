@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 var errOutdated = errors.New("the erasure was completed or requested again")
@@ -85,6 +86,15 @@ func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 		j.age.Set(0)
 	}
 	return pending, err
+}
+
+// Pending returns the number of incomplete erasures that are due, up to 1,000, and how long the oldest has been due.
+func Pending(ctx context.Context, store *sqlstore.Store) (int, time.Duration, error) {
+	pending, err := readRecords(ctx, store, "erasure_list_pending")
+	if len(pending) == 0 {
+		return 0, 0, err
+	}
+	return len(pending), max(0, store.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
 // finish carries out one erasure. Another node may complete the erasure first, and the user may then react

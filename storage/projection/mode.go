@@ -38,10 +38,13 @@ var (
 	errCursorLocked = errors.New("another transaction holds the slot's row in the table cursors")
 )
 
-// AsyncSlots returns how many slots count asynchronously.
-func AsyncSlots(ctx context.Context, store *sqldb.DB) (int, error) {
+// Lag returns how many slots count asynchronously, and the age of the oldest as-of among these slots.
+func Lag(ctx context.Context, store *sqldb.DB) (slots int, lag time.Duration, _ error) {
 	backlogs, err := readBacklogs(ctx, store, storage.AllSlots())
-	return len(backlogs), err
+	for _, b := range backlogs {
+		lag = max(lag, b.HeadAsOf.Sub(b.AsOf))
+	}
+	return len(backlogs), lag, err
 }
 
 // SetMode switches all slots to synchronous or asynchronous counting, one by one, while nodes serve.
@@ -72,7 +75,7 @@ var ErrOtherMode = errors.New("this database has another mode")
 
 // CheckMode returns ErrOtherMode unless all slots have the mode.
 func CheckMode(ctx context.Context, store *sqldb.DB, mode Mode) error {
-	async, err := AsyncSlots(ctx, store)
+	async, _, err := Lag(ctx, store)
 	if err == nil && async != map[Mode]int{Async: storage.Slots}[mode] {
 		return fmt.Errorf("%w: %d of %d slots are async", ErrOtherMode, async, storage.Slots)
 	}

@@ -22,7 +22,7 @@ import (
 func (m Manager) CheckVersion(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
-	version, err := scanVersion(m.Admin.QueryRow(bounded, m.SQL.Text("read_version")))
+	version, err := m.Version(bounded)
 	if err != nil {
 		return m.Target.Explain(ctx, err)
 	}
@@ -41,6 +41,11 @@ func (m Manager) CheckVersion(ctx context.Context) error {
 		}
 	}
 	return version.Check()
+}
+
+// Version reads the schema's version. ctx must have a deadline.
+func (m Manager) Version(ctx context.Context) (Version, error) {
+	return scanVersion(m.Admin.QueryRow(ctx, m.SQL.Text("read_version")))
 }
 
 func scanVersion(row pgx.Row) (Version, error) {

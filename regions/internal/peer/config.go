@@ -17,6 +17,7 @@ import (
 
 	"likewise/internal/tlsreload"
 	"likewise/regions/internal/rpc"
+	"likewise/regions/status"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -70,6 +71,8 @@ type Deps struct {
 	Store  Store
 	// DatabaseDown reports whether this node's database has stopped answering.
 	DatabaseDown func() bool
+	// Health returns this node's health, for the status pages of other nodes.
+	Health func() *status.Health
 	// OnCommit is called after this node has committed a write that another node forwarded.
 	OnCommit func(storage.VideoID, storage.Result)
 	// Deadline is the timeout for a call from another node that sets no timeout. MaxDeadline caps a timeout that

@@ -26,6 +26,7 @@ func (r *Router) ConfigureServer(server *http.Server) {
 		connect.WithInterceptors(rpc.Chain{rpc.Timeout(r.deps.Deadline, r.deps.MaxDeadline), r.deps.Observer.Observe}))
 	mux := http.NewServeMux()
 	mux.Handle(path, withFlushControl(handler))
+	mux.HandleFunc("GET "+healthPath+r.self.Name, r.serveHealth)
 	server.Handler, server.TLSConfig, server.Protocols = mux, r.tls, onlyHTTP2()
 	server.IdleTimeout = 2 * idleTimeout // the calling node closes an idle connection first
 }

@@ -6,6 +6,19 @@ import (
 	"runtime/debug"
 )
 
+// version replaces the version that the Go toolchain records. A build without the Git repository can set it:
+//
+//	go build -ldflags '-X likewise/cmd/likewise/internal/cli.version=v1.2.3' ./cmd/likewise
+var version string //nolint:gochecknoglobals // the linker sets it
+
+// BinaryVersion returns the version of this binary, in at most 64 characters, because gossip has little room.
+func BinaryVersion() string {
+	if info, ok := debug.ReadBuildInfo(); ok && version == "" {
+		return fmt.Sprintf("%.64s", info.Main.Version)
+	}
+	return fmt.Sprintf("%.64s", version)
+}
+
 // Version is the command "version".
 type Version struct {
 	JSON bool `name:"json" help:"Print JSON."`
@@ -30,8 +43,8 @@ func (c *Version) Run(std Streams) error {
 		}
 	}
 	if c.JSON {
-		return PrintJSON(std.Out, map[string]string{"version": info.Main.Version, "go": info.GoVersion, "revision": revision})
+		return PrintJSON(std.Out, map[string]string{"version": BinaryVersion(), "go": info.GoVersion, "revision": revision})
 	}
-	_, err := fmt.Fprintln(std.Out, "likewise", info.Main.Version, info.GoVersion, revision)
+	_, err := fmt.Fprintln(std.Out, "likewise", BinaryVersion(), info.GoVersion, revision)
 	return err
 }

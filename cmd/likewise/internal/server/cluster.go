@@ -70,7 +70,7 @@ func (c *Serve) gossipConfig() (membership.GossipConfig, error) {
 	region := routing.Region(c.Region)
 	placeholder, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{region}))
 	cfg := membership.GossipConfig{
-		Self:          routing.Node{Name: c.Name, Region: region, PeerAddr: c.PeerAdvertise, Incarnation: 1},
+		Self:          routing.Node{Name: c.Name, Region: region, PeerAddr: c.PeerAdvertise, Incarnation: 1, Version: cli.BinaryVersion()},
 		BindAddr:      c.GossipListen,
 		AdvertiseAddr: c.GossipAdvertise,
 		Seeds:         c.Join,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
 	"likewise/cmd/likewise/internal/cli"
@@ -56,6 +57,10 @@ func runNode(ctx context.Context, cfg config, log *zap.Logger, onServing func())
 		registry: prometheus.NewRegistry(),
 	}
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	promauto.With(n.registry).NewGauge(prometheus.GaugeOpts{
+		Name: "likewise_build_info", Help: "Always 1. The label is the version of this node's binary.",
+		ConstLabels: prometheus.Labels{"version": cli.BinaryVersion()},
+	}).Set(1)
 	defer n.close()
 	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
 	for _, step := range []func(context.Context) error{n.openStore, n.listen, n.openRoutes, n.openServer} {
@@ -103,7 +108,7 @@ func (n *node) openRoutes(ctx context.Context) error {
 
 // openSingle creates the routes of a single node. Only a single node migrates its database itself.
 func (n *node) openSingle(ctx context.Context) error {
-	self := routing.Node{Name: n.cfg.server.Node, Region: n.cfg.server.Region}
+	self := routing.Node{Name: n.cfg.server.Node, Region: n.cfg.server.Region, Version: cli.BinaryVersion()}
 	if err := n.migrateIfNeeded(ctx); err != nil {
 		return err
 	}
@@ -206,6 +211,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		Registerer:  n.registry,
 		Gatherer:    n.registry,
 	}
+	deps.DescribeDatabase = n.describeDatabase
 	if n.gossip != nil {
 		cfg.Peers.Listener, deps.AnnounceLeaving = n.peerListener, n.gossip.Leave
 	}

@@ -1,5 +1,5 @@
-// Package server holds the commands that run a node and prepare its database: serve, migrate, topology and
-// healthcheck.
+// Package server holds the commands that run a node and prepare its database: serve, migrate, topology,
+// status and healthcheck.
 package server
 
 import (
@@ -49,6 +49,7 @@ func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) 
 	}
 	buffer := &startupBuffer{out: std.Err, flushed: c.LogLevel == "debug"}
 	log := newLogger(buffer, c.LogFormat, c.LogLevel)
+	log.Info("starting", zap.String("version", cli.BinaryVersion()))
 	if unknown := cli.UnknownVariables(parsed.Model); len(unknown) > 0 {
 		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
 	}

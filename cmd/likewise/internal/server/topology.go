@@ -109,7 +109,7 @@ func (c *topologyCounting) Run(ctx context.Context, std cli.Streams) error {
 		if err := c.switchMode(ctx, std, store); err != nil {
 			return err
 		}
-		async, err := projection.AsyncSlots(ctx, store.DB)
+		async, _, err := projection.Lag(ctx, store.DB)
 		if err != nil {
 			return err
 		}
