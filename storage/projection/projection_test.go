@@ -172,7 +172,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 // R32
 func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 	t.Parallel()
-	for _, damage := range []string{"DELETE FROM counter_shards", "UPDATE counter_shards SET likes = 0", "DELETE FROM changes"} {
+	for damage, negatives := range map[string]int{"DELETE FROM counter_shards": 1, "UPDATE counter_shards SET likes = 0": 1, "DELETE FROM changes": 0} {
 		db := newDatabase(t)
 		storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 		db.project(t)
@@ -187,6 +187,7 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 		require.Less(t, db.counts(t, "cat").AsOf, undone.CommittedAt)
 		require.Positive(t, testutil.ToFloat64(p.lagChanges))
 		require.Positive(t, p.lagSeconds())
+		require.EqualValues(t, negatives, testutil.ToFloat64(p.negatives), damage)
 	}
 }
 

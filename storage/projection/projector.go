@@ -34,6 +34,7 @@ type Projector struct {
 	oldestAsOf atomic.Pointer[time.Time] // nil without asynchronous slots
 	lagChanges prometheus.Gauge
 	applied    prometheus.Counter
+	negatives  prometheus.Counter
 }
 
 // New returns a Projector, the background job that adds logged changes to the counts. Before each poll
@@ -47,6 +48,9 @@ func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, register
 		}),
 		applied: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_projection_changes_total", Help: "Changes that this node has added to the counter shards asynchronously.",
+		}),
+		negatives: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_projection_refused_negatives_total", Help: "Rounds in which a count would have fallen below zero. Any value above 0 means that a count was wrong.",
 		}),
 	}
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
@@ -128,6 +132,9 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	// All nodes compete for slots whose owner has stalled. These slots get separate transactions, so that
 	// a conflict does not roll back this node's own slots.
 	err = errors.Join(catchUp(ctx, p.store, own, count), catchUp(ctx, p.store, abandoned, count))
+	if sqldb.IsNegativeCounter(err) {
+		p.negatives.Inc()
+	}
 	if err == nil && len(backlogs) > 0 && len(own)+len(abandoned) == len(backlogs) {
 		p.oldestAsOf.Store(&backlogs[0].HeadAsOf)
 	}

@@ -3,6 +3,7 @@ package sqldb
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -172,9 +173,23 @@ func IsLockTimeout(err error) bool { return SQLState(err) == "55P03" } // lock_n
 // CockroachDB, draining.
 func IsShutdown(err error) bool { return SQLState(err) == "57P01" } // admin_shutdown
 
+var errShardMissing = errors.New("a count cannot be lowered, because its counter shard is missing")
+
+// SubtractionError adds the meaning to an error of the statement subtract_counter_shards. That
+// statement reports a missing counter shard by a failed cast, as other statements report their conditions.
+func SubtractionError(err error) error {
+	if SQLState(err) == "22P02" { // invalid_text_representation
+		return fmt.Errorf("%w: %w", errShardMissing, err)
+	}
+	return err
+}
+
 // IsNegativeCounter reports whether the database refused to let a count fall
-// below zero.
+// below zero. A missing counter shard counts as zero.
 func IsNegativeCounter(err error) bool {
+	if errors.Is(err, errShardMissing) {
+		return true
+	}
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pgErr.SQLState() == "23514" && // check_violation; CockroachDB's error does not name the table
 		(pgErr.ConstraintName == "counter_shards_likes_check" || pgErr.ConstraintName == "counter_shards_dislikes_check")

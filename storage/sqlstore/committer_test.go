@@ -118,20 +118,28 @@ func TestExpiredIdempotencyKeyCanBeReused(t *testing.T) { // R9
 	})
 }
 
+// The alert LikewiseNegativeCountRefused reads the metric.
 func TestDriftedCountIsNotClamped(t *testing.T) { // R26, R52
 	t.Parallel()
-	url := storagetest.URL(t)
-	registry := prometheus.NewRegistry()
-	store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Registerer = registry })
-	_, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	_, err = storagetest.Conn(t, url).Exec(t.Context(), "UPDATE counter_shards SET likes = 0") // corruption that Likewise itself never causes
-	require.NoError(t, err)
-	_, err = store.Set(t.Context(), set("cat", "ann", storage.None))
-	require.Error(t, err)
-	require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-	require.Positive(t, metricSum(t, registry, "likewise_storage_refused_negatives_total"))
-	state, err := store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-	require.NoError(t, err)
-	require.Equal(t, storage.Like, state.Reaction, "the whole write is rolled back")
+	for name, corruption := range map[string]string{
+		"shard too low": "UPDATE counter_shards SET likes = 0",
+		"shard missing": "DELETE FROM counter_shards",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url := storagetest.URL(t)
+			registry := prometheus.NewRegistry()
+			store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Registerer = registry })
+			_, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
+			require.NoError(t, err)
+			storagetest.Exec(t, storagetest.Conn(t, url), corruption)
+			_, err = store.Set(t.Context(), set("cat", "ann", storage.None))
+			require.Error(t, err)
+			require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+			require.Positive(t, metricSum(t, registry, "likewise_storage_refused_negatives_total"))
+			state, err := store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+			require.NoError(t, err)
+			require.Equal(t, storage.Like, state.Reaction, "the whole write is rolled back")
+		})
+	}
 }
