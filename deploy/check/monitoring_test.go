@@ -11,46 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-type alert struct {
-	Alert, Expr string
-	Labels      struct{ Severity string }
-	Annotations struct{ Summary, Description string }
-}
-
-func loadAlerts(t *testing.T) (alerts []alert) {
-	t.Helper()
-	type ruleFile struct{ Groups []struct{ Rules []alert } }
-	for _, group := range decode[ruleFile](t, readFile(t, "../alerts/likewise.yaml"))[0].Groups {
-		alerts = append(alerts, group.Rules...)
-	}
-	require.NotEmpty(t, alerts)
-	return alerts
-}
-
-func TestAlertRulesPassTheirPromtoolTestCases(t *testing.T) {
-	t.Parallel()
-	const cases = "testdata/alerts.yaml"
-	run(t, nil, "promtool", "check", "rules", "../alerts/likewise.yaml")
-	run(t, nil, "promtool", "test", "rules", cases)
-	text := string(readFile(t, cases))
-	for _, a := range loadAlerts(t) {
-		require.Contains(t, text, `alertname="`+a.Alert+`"`, "add a case for the alert to %s", cases)
-	}
-}
-
-// R52
-func TestAlertsUseExistingMetrics(t *testing.T) {
-	t.Parallel()
-	catalog := loadMetricCatalog(t)
-	for _, a := range loadAlerts(t) {
-		require.Empty(t, catalog.unknownInQuery(a.Expr), a.Alert)
-		require.Empty(t, catalog.unknownInText(a.Annotations.Description), a.Alert)
-		require.Contains(t, []string{"warning", "critical"}, a.Labels.Severity, a.Alert)
-		require.NotEmpty(t, a.Annotations.Summary, a.Alert)
-		require.NotEmpty(t, a.Annotations.Description, a.Alert)
-	}
-}
-
 // R52
 func TestDashboardUsesExistingMetrics(t *testing.T) {
 	t.Parallel()

@@ -8,6 +8,7 @@ spec:
   selector: {matchLabels: {app.kubernetes.io/name: likewise}}
   podMetricsEndpoints:
     - port: ops
+      interval: 15s
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], targetLabel: job}
         - {sourceLabels: [__meta_kubernetes_namespace], regex: likewise-(.+), targetLabel: region}

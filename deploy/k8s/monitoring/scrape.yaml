@@ -4,6 +4,7 @@
 # The region label comes from the namespace: likewise-eu gives region="eu".
 scrape_configs:
   - job_name: likewise
+    scrape_interval: 15s
     kubernetes_sd_configs:
       - {role: pod, namespaces: {names: [likewise-eu, likewise-us, likewise-ap]}}
     relabel_configs:
