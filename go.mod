@@ -36,6 +36,11 @@ require (
 	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // the request with which the relay checks its Kafka topic
 	github.com/vishvananda/netlink v1.3.1 // tests: addresses of network namespaces
 	github.com/vishvananda/netns v0.0.5 // tests: a network namespace for each host
+	go.opentelemetry.io/otel v1.47.0 // traces: attributes and the header traceparent
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp v1.47.0 // sends traces by OTLP, as the OTEL_* variables say
+	go.opentelemetry.io/otel/sdk v1.47.0 // samples and batches spans
+	go.opentelemetry.io/otel/trace v1.47.0 // spans and their links
+	go.opentelemetry.io/proto/otlp v1.11.0 // tests: decodes the traces of real nodes
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
 	go.uber.org/zap v1.28.0 // structured logs
 	golang.org/x/sync v0.25.0 // errgroup: Run returns when all it started has ended
@@ -45,7 +50,7 @@ require (
 	golang.org/x/time v0.16.0 // bounds the rate of traffic and of repeated log lines
 	google.golang.org/genproto/googleapis/api v0.0.0-20261110000943-09e21b237f2c // the HTTP annotations in our .proto files, as Go
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261104224025-d1e00e9f33ab // tests: reads the details of gRPC's errors
-	google.golang.org/grpc v1.85.0 // tests: a gRPC client that is not ours
+	google.golang.org/grpc v1.85.0 // tests: a gRPC client that is not ours; the OTLP exporter also imports it
 	google.golang.org/protobuf v1.36.12 // the wire format, and the generated code
 	gopkg.in/yaml.v3 v3.0.1 // reads the file of flags, and knows the line of each
 	pgregory.net/rapid v1.3.0 // tests: laws as properties, with shrinking
@@ -57,7 +62,10 @@ require (
 	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/go-logr/logr v1.4.4 // indirect
+	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/google/btree v1.1.3 // indirect
+	github.com/grpc-ecosystem/grpc-gateway/v2 v2.30.0 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
 	github.com/hashicorp/go-metrics v0.7.0 // indirect
@@ -78,6 +86,10 @@ require (
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect
+	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.47.0 // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
 	go.uber.org/multierr v1.10.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/exp v0.0.0-20260820142414-ca536658362e // indirect

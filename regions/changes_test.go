@@ -80,7 +80,7 @@ func TestListChangesErrorNamesWhatToChange(t *testing.T) {
 		got := n.getChanges(t, query)
 		requireProblem(t, got, http.StatusBadRequest, "invalid-request")
 		require.Equal(t, want, got.Body["detail"], "%.50s", query)
-		require.Less(t, len(got.Raw), 400)
+		require.Less(t, len(got.Raw), 450)
 	}
 	client := protocolClients[likewisev1.ListChangesRequest, likewisev1.ListChangesResponse](t, n.opsAddr(), likewisev1connect.ChangeServiceListChangesProcedure)["gRPC"]
 	_, err := client.CallUnary(t.Context(), connect.NewRequest(&likewisev1.ListChangesRequest{StartTime: &timestamppb.Timestamp{Seconds: 1 << 62}}))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
 	likewisev1 "likewise/proto/likewise/v1"
@@ -173,6 +174,8 @@ type Deps struct {
 
 	// Log receives the node's log entries.
 	Log *zap.Logger
+	// Tracer starts the span of each call. If it is nil, tracing is off.
+	Tracer trace.Tracer
 	// Registerer receives the node's metrics.
 	Registerer prometheus.Registerer
 	// Gatherer provides the page /metrics. Without it, that path returns 404.

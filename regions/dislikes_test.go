@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -149,7 +150,8 @@ func (n *node) record(t *testing.T, transport *http.Transport, r rawRequest) rec
 	_, _ = io.Copy(&body, resp.Body) // a stream ends with the timeout
 	synctest.Wait()
 	request := fmt.Sprint(r.method, " ", r.target, " ", r.header.Get("Content-Type"))
-	return recordedReply{request: request, text: fmt.Sprint(resp.Header, body.String(), resp.Trailer), status: resp.StatusCode}
+	text := regexp.MustCompile(`[0-9a-f]{32}`).ReplaceAllString(fmt.Sprint(resp.Header, body.String(), resp.Trailer), "a random request id")
+	return recordedReply{request: request, text: text, status: resp.StatusCode}
 }
 
 // R18: the test makes every public call twice, with and without dislikes of other users, and compares all bytes of the

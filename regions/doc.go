@@ -38,7 +38,7 @@
 //	                         Reads and erasures are charged in internal/api/limits.go, and writes in
 //	                         limits.Limiter.Receive (at the called node) and Decide (at the committing node).
 //	                         The transaction refuses a write over its limit: see storage.Usage.
-//	a span around each call  an Interceptor (internal/rpc/chain.go), added to the chains in
+//	a step around each call  an Interceptor (internal/rpc/chain.go), added to the chains in
 //	                         listeners.go and internal/peer/service.go
 //	an embedded page         internal/gateway/pages.go
 //	a page for operators     ops.go

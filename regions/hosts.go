@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"likewise/regions/internal/rpc"
 )
 
 // checkHost protects a listener on loopback from DNS rebinding. In that attack, a web page points its own domain name
@@ -23,6 +25,7 @@ func (c HTTPConfig) checkHost(listener net.Listener, next http.Handler) http.Han
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !c.allowsHost(r.Host) {
+			w.Header().Set(rpc.RequestIDHeader, rpc.NewRequestID())
 			http.Error(w, "unknown Host: call localhost or an IP address, or add the name to --allowed-hosts", http.StatusMisdirectedRequest)
 			return
 		}

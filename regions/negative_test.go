@@ -21,6 +21,7 @@ func TestNegativeControls(t *testing.T) {
 		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestRouteWithPercentEncodedNameIsNotFound},
 		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
 		"the development secret behind a proxy":       {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
+		"sampling forced without a token":             {[]*bool{&guard.TraceToken}, TestTraceparentNeedsTokenOfAnAccount},
 	}
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {

@@ -92,7 +92,7 @@ func (s *Server) peerDeps() peer.Deps {
 		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes, Store: s.deps.Store,
 		DatabaseDown: s.databaseDown, OnCommit: s.counts.ApplyWrite, Health: s.ownHealth,
 		Deadline: s.cfg.Deadline, MaxDeadline: s.cfg.MaxDeadline, ReportHops: s.cfg.ReportHops,
-		Observer: s.observer, Log: s.deps.Log, Registerer: s.deps.Registerer,
+		Observer: s.observer, Log: s.deps.Log, Tracer: s.deps.Tracer, Registerer: s.deps.Registerer,
 	}
 	if s.cfg.Peers != nil { // a single node receives all writes of a user, and limits them on arrival
 		deps.Store = limitedStore{Store: s.deps.Store, limiter: s.limiter, share: s.writeShare}

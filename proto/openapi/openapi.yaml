@@ -1433,6 +1433,9 @@ components:
                         - LIKE
                         - DISLIKE
                     type: string
+                requestId:
+                    description: The id of the request in the log of the node. If tracing is on, it is the trace id.
+                    type: string
                 state:
                     description: 'For video-not-active: the state of the video.'
                     enum:

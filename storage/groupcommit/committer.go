@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
 	"likewise/storage"
@@ -173,11 +174,12 @@ func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
+	span := trace.SpanFromContext(ctx)
 	requests, replies := make([]request, len(sets)), make([]txn.Reply, len(sets))
 	c.update(func() {
 		now := time.Now()
 		for i, set := range sets {
-			requests[i] = request{set: set, arrived: now, deadline: deadline, reply: make(chan txn.Reply, 1)}
+			requests[i] = request{set: set, arrived: now, deadline: deadline, reply: make(chan txn.Reply, 1), span: span}
 			replies[i].Err = c.enqueueLocked(&requests[i], now)
 		}
 	})

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"likewise/storage"
 	"likewise/storage/guard"
 	"likewise/storage/txn"
@@ -16,6 +18,7 @@ type request struct {
 	set               storage.Set
 	arrived, deadline time.Time
 	reply             chan txn.Reply // buffers the only reply
+	span              trace.Span     // the caller's span, or a span that records nothing
 	state             atomic.Int32
 }
 

@@ -124,10 +124,12 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 	f = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // returned if ctx ends before the first attempt
 	restarts := 0
 	_ = crdb.ExecuteCtx(crdb.WithMaxRetries(ctx, restartLimit), func(ctx context.Context, _ ...any) error {
+		span := startSpan(ctx, b.requests)
 		done, f = c.tx.Run(ctx, sets, func(i int) bool {
 			b.commitSentAt = time.Now()
 			return b.requests[i].beginCommit(b.commitSentAt.Add(b.commitBudget))
 		})
+		endSpan(span, f)
 		if f == nil {
 			return nil
 		}

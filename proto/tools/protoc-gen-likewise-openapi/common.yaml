@@ -173,6 +173,7 @@ components:
         status: {type: integer, description: The HTTP status.}
         detail: {type: string, description: An explanation for developers. The text may change.}
         code: {type: string, pattern: '^[a-z_]+$', description: 'The equivalent RPC error code, such as failed_precondition.'}
+        requestId: {type: string, description: 'The id of the request in the log of the node. If tracing is on, it is the trace id.'}
         reaction: {type: string, enum: [NONE, LIKE, DISLIKE], description: 'For version-mismatch: the current reaction.'}
         version: {type: string, pattern: '^[0-9]+$', description: 'For version-mismatch: the current version.'}
         state: {type: string, enum: [ACTIVE, DISABLED, DELETED], description: 'For video-not-active: the state of the video.'}

@@ -7,6 +7,8 @@ import (
 	connectcors "connectrpc.com/cors"
 	"github.com/rs/cors"
 	"go.uber.org/zap"
+
+	"likewise/regions/internal/rpc"
 )
 
 const (
@@ -26,7 +28,7 @@ func allowOrigins(origins Origins, log *zap.Logger, next http.Handler) http.Hand
 			AllowOriginFunc: origins.allows,
 			AllowedMethods:  append(connectcors.AllowedMethods(), http.MethodPut, http.MethodDelete, http.MethodHead),
 			AllowedHeaders:  []string{"*"},
-			ExposedHeaders:  append(connectcors.ExposedHeaders(), "ETag", "Retry-After", "WWW-Authenticate"),
+			ExposedHeaders:  append(connectcors.ExposedHeaders(), "ETag", "Retry-After", "WWW-Authenticate", rpc.RequestIDHeader),
 			MaxAge:          preflightSeconds,
 		}).Handler(next)
 	}

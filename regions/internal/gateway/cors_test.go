@@ -37,7 +37,7 @@ func TestCORSAllowsListedOrigin(t *testing.T) {
 	for _, path := range []string{countsPath, "/nowhere"} { // a page can read errors too
 		got := g.do(get(path).with("Origin", siteOrigin))
 		require.Equal(t, siteOrigin, got.header.Get("Access-Control-Allow-Origin"))
-		for _, name := range []string{"etag", "retry-after", "grpc-status", "grpc-message"} {
+		for _, name := range []string{"likewise-request-id", "etag", "retry-after", "grpc-status", "grpc-message"} {
 			require.Contains(t, strings.ToLower(got.header.Get("Access-Control-Expose-Headers")), name)
 		}
 	}

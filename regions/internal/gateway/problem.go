@@ -59,6 +59,7 @@ type problemBody struct {
 	Status     int         `json:"status"`
 	Detail     string      `json:"detail"`
 	Code       string      `json:"code"`
+	RequestID  string      `json:"requestId"`
 	Reaction   string      `json:"reaction,omitempty"`
 	Version    string      `json:"version,omitempty"`
 	State      string      `json:"state,omitempty"`
@@ -84,6 +85,7 @@ func writeProblem(w http.ResponseWriter, err *connect.Error) {
 	for name, values := range err.Meta() {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
+	header.Set(rpc.RequestIDHeader, problem.RequestID)
 	header.Set("Content-Type", "application/problem+json")
 	header.Set("Content-Length", strconv.Itoa(body.Len()))
 	w.WriteHeader(problem.Status)
@@ -98,6 +100,9 @@ func newProblemBody(err *connect.Error) problemBody {
 		Status: problem.Status,
 		Detail: err.Message(),
 		Code:   err.Code().String(),
+	}
+	if body.RequestID = err.Meta().Get(rpc.RequestIDHeader); body.RequestID == "" { // the request did not reach the interceptors
+		body.RequestID = rpc.NewRequestID()
 	}
 	for _, encoded := range err.Details() {
 		message, _ := encoded.Value() // a detail that cannot be decoded matches no case

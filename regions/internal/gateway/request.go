@@ -119,6 +119,7 @@ func (x *exchange) reject(err error) {
 // WriteHeader records and sends the status. Connect sends the statuses 405 and 415 without a body, so WriteHeader adds
 // a body that explains how to call the RPC.
 func (x *exchange) WriteHeader(status int) {
+	x.identifyRejection()
 	if x.status == 0 {
 		x.status = status
 	}
@@ -131,11 +132,28 @@ func (x *exchange) WriteHeader(status int) {
 	writeConnectError(x.ResponseWriter, status, x.code, x.usage)
 }
 
+// Write sends a part of the response's body.
+func (x *exchange) Write(p []byte) (int, error) {
+	x.identifyRejection()
+	return x.ResponseWriter.Write(p)
+}
+
+// identifyRejection adds a request id to a response that starts before the interceptors have run. Such a response is
+// always an error, even if it has gRPC's status 200.
+func (x *exchange) identifyRejection() {
+	if !x.call.Counted && x.Header().Get(rpc.RequestIDHeader) == "" {
+		x.Header().Set(rpc.RequestIDHeader, rpc.NewRequestID())
+	}
+}
+
 // Flush implements http.Flusher, which Connect requires for streams.
 func (x *exchange) Flush() { _ = x.FlushError() }
 
 // FlushError lets http.ResponseController report a failed flush.
-func (x *exchange) FlushError() error { return http.NewResponseController(x.ResponseWriter).Flush() }
+func (x *exchange) FlushError() error {
+	x.identifyRejection()
+	return http.NewResponseController(x.ResponseWriter).Flush()
+}
 
 // Unwrap lets http.ResponseController set deadlines.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }

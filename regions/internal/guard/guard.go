@@ -34,4 +34,5 @@ const (
 	AdminSubject = true // an administrator's token must have the claim "sub"
 	StreamAuth   = true // the access table also applies to streams
 	Proxied      = true // a node with the development secret rejects calls that came through a proxy
+	TraceToken   = true // a client's traceparent header counts only with the valid token of an account
 )

@@ -28,4 +28,5 @@ var (
 	AdminSubject = guard.InForce("admin-subject")
 	StreamAuth   = guard.InForce("stream-auth")
 	Proxied      = guard.InForce("proxied")
+	TraceToken   = guard.InForce("trace-token")
 )

@@ -87,6 +87,7 @@ func (b *batch) request() *peerv1.SetManyRequest {
 	req := &peerv1.SetManyRequest{TopologyEpoch: topology.epoch, TopologyHash: topology.hash, Sets: make([]*peerv1.SetItem, len(b.writes))}
 	for i, write := range b.writes {
 		req.Sets[i] = setToProto(write.set, write.deadline.Sub(now))
+		req.Sets[i].Traceparent = write.traceparent
 	}
 	return req
 }

@@ -14,6 +14,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -70,7 +71,9 @@ func (c *client) set(ctx context.Context, node routing.Node, topology routing.To
 	began := time.Now()
 	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()
+	hopCtx, span := startForwardSpan(hopCtx, node)
 	result, err := c.sender.send(hopCtx, node, topology, set)
+	rpc.EndSpan(span, err)
 	c.observe(ctx, "set", node, began, err)
 	return result, err
 }
@@ -80,11 +83,15 @@ func (c *client) getMany(ctx context.Context, node routing.Node, topology routin
 	began := time.Now()
 	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()
+	hopCtx, span := startForwardSpan(hopCtx, node)
+	req := keysToProto(topology, user, keys)
+	req.Traceparent = rpc.Traceparent(hopCtx)
 	var sent atomic.Bool
-	resp, err := c.sender.stub(node).BatchGet(traceSent(hopCtx, &sent, func() {}), keysToProto(topology, user, keys))
+	resp, err := c.sender.stub(node).BatchGet(traceSent(hopCtx, &sent, func() {}), req)
 	if err != nil {
 		err = callError(node, err, sent.Load())
 	}
+	rpc.EndSpan(span, err)
 	c.observe(ctx, "batch_get", node, began, err)
 	if err != nil {
 		return nil, err

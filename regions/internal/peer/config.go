@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
 	"likewise/internal/tlsreload"
@@ -84,6 +85,8 @@ type Deps struct {
 	Observer *rpc.Observer
 	// Log receives the changes of the TLS files.
 	Log *zap.Logger
+	// Tracer continues the traces of other nodes. It is nil if tracing is off.
+	Tracer trace.Tracer
 	// Registerer is the Prometheus registry for the Router's metrics. If it is nil, the metrics are not exported.
 	Registerer prometheus.Registerer
 }

@@ -58,11 +58,12 @@ type queue struct {
 
 // pendingWrite is a write whose caller waits for a peer's reply.
 type pendingWrite struct {
-	node     routing.Node
-	topology topologyID // of the map that chose the node
-	set      storage.Set
-	deadline time.Time
-	reply    chan reply // has room for the one reply
+	node        routing.Node
+	topology    topologyID // of the map that chose the node
+	set         storage.Set
+	deadline    time.Time
+	reply       chan reply // has room for the one reply
+	traceparent string     // the caller's span; empty if tracing is off
 
 	batch *batch // nil while the write is in the queue
 	done  bool   // the write has its reply, or its caller has stopped waiting
@@ -121,6 +122,7 @@ func (s *sender) close() {
 func (s *sender) send(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
 	deadline, _ := ctx.Deadline()
 	write := &pendingWrite{node: node, topology: topologyID{topology.Epoch, topology.Hash()}, set: set, deadline: deadline, reply: make(chan reply, 1)}
+	write.traceparent = rpc.Traceparent(ctx)
 	q, run, err := s.enqueue(ctx, write)
 	if err != nil {
 		return storage.Result{}, err
@@ -203,7 +205,7 @@ func (q *queue) failAllLocked(cause error) {
 // estimatedSize returns the approximate size of the encoded write, in bytes.
 func (w *pendingWrite) estimatedSize() int {
 	const otherFields = 48
-	return len(w.set.Video) + len(w.set.User) + len(w.set.IdempotencyKey) + otherFields
+	return len(w.set.Video) + len(w.set.User) + len(w.set.IdempotencyKey) + len(w.traceparent) + otherFields
 }
 
 // finishLocked passes a reply to the write's caller. Only the first reply counts.

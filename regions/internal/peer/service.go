@@ -23,7 +23,7 @@ func (r *Router) ConfigureServer(server *http.Server) {
 	path, handler := peerv1connect.NewPeerServiceHandler(service{r},
 		connect.WithReadMaxBytes(maxMessageBytes),
 		connect.WithCompressMinBytes(rpc.MinCompress),
-		connect.WithInterceptors(rpc.Chain{rpc.Timeout(r.deps.Deadline, r.deps.MaxDeadline), r.deps.Observer.Observe}))
+		connect.WithInterceptors(rpc.Chain{rpc.Timeout(r.deps.Deadline, r.deps.MaxDeadline), r.traceRead, r.deps.Observer.Observe}))
 	mux := http.NewServeMux()
 	mux.Handle(path, withFlushControl(handler))
 	mux.HandleFunc("GET "+healthPath+r.self.Name, r.serveHealth)

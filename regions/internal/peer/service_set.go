@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"go.opentelemetry.io/otel/trace"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
@@ -27,6 +28,7 @@ type finishedWrite struct {
 	reply
 
 	index int
+	span  trace.Span // nil if the write has no trace
 }
 
 // SetMany concurrently commits the writes that another node has forwarded, and streams back each write's result
@@ -45,11 +47,13 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 	defer cancel()
 	finished := make(chan finishedWrite, len(items))
 	commit := func(i int) {
+		ctx, span := rpc.ContinueTrace(ctx, s.router.deps.Tracer, peerv1connect.PeerServiceSetManyProcedure, items[i].GetTraceparent())
 		result, err := s.set(ctx, arrived, items[i])
+		rpc.EndSpan(span, err)
 		if errors.Is(err, rpc.ErrPanic) {
 			s.router.deps.Observer.CountPanic()
 		}
-		finished <- finishedWrite{reply{result, err}, i}
+		finished <- finishedWrite{reply{result, err}, i, span}
 	}
 	if len(items) == 1 {
 		commit(0) // a single write needs no other goroutine
@@ -111,7 +115,11 @@ func nextAnswers(ctx context.Context, finished <-chan finishedWrite, itemErrors 
 			write = <-finished
 		}
 		answers[i] = &peerv1.SetAnswer{Index: int32(write.index)} //nolint:gosec // the index is below maxBatchWrites
-		if itemError := itemErrors.Add(ctx, write.err); itemError != nil {
+		writeCtx := ctx
+		if write.span != nil { // the log line of a failed write gets the write's trace id
+			writeCtx = trace.ContextWithSpan(ctx, write.span)
+		}
+		if itemError := itemErrors.Add(writeCtx, write.err); itemError != nil {
 			answers[i].Outcome = &peerv1.SetAnswer_Error{Error: itemError}
 		} else {
 			answers[i].Outcome = &peerv1.SetAnswer_Result{Result: resultToProto(write.result)}

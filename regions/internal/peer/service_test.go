@@ -201,7 +201,7 @@ func TestServiceLimitsSizeOfAnswers(t *testing.T) {
 	t.Parallel()
 	finished := make(chan finishedWrite, maxBatchWrites)
 	for i := range maxBatchWrites {
-		finished <- finishedWrite{reply{err: &storage.KeyReusedError{Key: strings.Repeat("x", 128)}}, i}
+		finished <- finishedWrite{reply: reply{err: &storage.KeyReusedError{Key: strings.Repeat("x", 128)}}, index: i}
 	}
 	answers := nextAnswers(t.Context(), finished, rpc.NewObserver(zap.NewNop(), nil).ItemErrors("procedure"))
 	require.Len(t, answers, maxAnswers)

@@ -27,8 +27,9 @@ type ItemErrors struct {
 // failures holds the first error and the number of failed items, for the items of a batch that share a
 // failureClass.
 type failures struct {
-	first error
-	count int
+	first     error
+	requestID zap.Field // of the first error
+	count     int
 }
 
 // ItemErrors returns an empty recorder for the item results of one batch call. procedure is the RPC's name, which
@@ -51,7 +52,7 @@ func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
 	class := classify(ctx, public, err)
 	failed := e.failures[class]
 	if failed.count++; failed.first == nil {
-		failed.first = err
+		failed.first, failed.requestID = err, identifyBatch(ctx)
 	}
 	e.failures[class] = failed
 	return ToItemError(public)
@@ -65,7 +66,7 @@ func (e *ItemErrors) Report() {
 	for class, failed := range e.failures {
 		e.observer.batchItems.WithLabelValues(e.procedure, class.label).Add(float64(failed.count))
 		e.observer.log.Log(class.level, "items of a batch failed",
-			zap.String("procedure", e.procedure), zap.String("code", class.label), zap.Int("items", failed.count), zap.Error(failed.first))
+			zap.String("procedure", e.procedure), zap.String("code", class.label), zap.Int("items", failed.count), failed.requestID, zap.Error(failed.first))
 	}
 }
 

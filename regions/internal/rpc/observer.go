@@ -67,7 +67,7 @@ func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err e
 	call.Counted = true
 	began, label := time.Now(), connect.CodeInternal.String()
 	defer func() { o.count(call.Procedure, label, began) }()
-	defer o.recoverPanic(call.Procedure, &err)
+	defer o.recoverPanic(ctx, call.Procedure, &err)
 
 	if err = next(ctx, call); err == nil {
 		label = labelOK
@@ -76,7 +76,8 @@ func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err e
 	public := publicError(ctx, err)
 	failure := classify(ctx, public, err)
 	label = failure.label
-	o.log.Log(failure.level, "call failed", zap.String("procedure", call.Procedure), zap.String("code", label), zap.Error(err))
+	id := identify(ctx, public)
+	o.log.Log(failure.level, "call failed", zap.String("procedure", call.Procedure), zap.String("code", label), id, zap.Error(err))
 	return public
 }
 
@@ -97,15 +98,16 @@ func (o *Observer) CountPanic() { o.panics.Inc() }
 
 // recoverPanic turns a handler's panic into an internal error in *err. Call it with defer. The exception is
 // http.ErrAbortHandler: recoverPanic panics with it again, so that net/http aborts the response.
-func (o *Observer) recoverPanic(procedure string, err *error) {
+func (o *Observer) recoverPanic(ctx context.Context, procedure string, err *error) {
 	switch reason := recover(); reason {
 	case nil:
 	case http.ErrAbortHandler:
 		panic(reason) //nolint:forbidigo // net/http recovers from this panic
 	default:
 		o.CountPanic()
-		o.log.Error("call panicked", zap.String("procedure", procedure), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
-		*err = ToConnect(ErrPanic)
+		public := ToConnect(ErrPanic)
+		o.log.Error("call panicked", zap.String("procedure", procedure), identify(ctx, public), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
+		*err = public
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
 
 	"likewise/cmd/likewise/internal/cli"
@@ -28,6 +29,7 @@ type node struct {
 	cfg      config
 	log      *zap.Logger
 	registry *prometheus.Registry
+	traces   *sdktrace.TracerProvider // nil if tracing is off
 
 	store                                  *sqlstore.Store
 	apiListener, opsListener, peerListener net.Listener       // a single node has no peerListener
@@ -61,9 +63,10 @@ func runNode(ctx context.Context, cfg config, log *zap.Logger, onServing func())
 		Name: "likewise_build_info", Help: "Always 1. The label is the version of this node's binary.",
 		ConstLabels: prometheus.Labels{"version": cli.BinaryVersion()},
 	}).Set(1)
+	defer n.flushTraces(ctx)
 	defer n.close()
 	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
-	for _, step := range []func(context.Context) error{n.openStore, n.listen, n.openRoutes, n.openServer} {
+	for _, step := range []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openRoutes, n.openServer} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -212,6 +215,9 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		Gatherer:    n.registry,
 	}
 	deps.DescribeDatabase = n.describeDatabase
+	if n.traces != nil {
+		deps.Tracer = n.traces.Tracer("likewise")
+	}
 	if n.gossip != nil {
 		cfg.Peers.Listener, deps.AnnounceLeaving = n.peerListener, n.gossip.Leave
 	}

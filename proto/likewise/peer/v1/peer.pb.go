@@ -106,7 +106,9 @@ type SetItem struct {
 	TimeoutMicros int64 `protobuf:"varint,6,opt,name=timeout_micros,json=timeoutMicros,proto3" json:"timeout_micros,omitempty"`
 	// The limits that the user has exhausted at the forwarding node. The write fails if it would
 	// count against one of these limits.
-	OverLimit     *Usage `protobuf:"bytes,7,opt,name=over_limit,json=overLimit,proto3" json:"over_limit,omitempty"`
+	OverLimit *Usage `protobuf:"bytes,7,opt,name=over_limit,json=overLimit,proto3" json:"over_limit,omitempty"`
+	// The forwarding node's span for this write, as a W3C traceparent. It is empty if tracing is off.
+	Traceparent   string `protobuf:"bytes,8,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +190,13 @@ func (x *SetItem) GetOverLimit() *Usage {
 		return x.OverLimit
 	}
 	return nil
+}
+
+func (x *SetItem) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
 }
 
 // Usage has one flag for each limit on a user's writes.
@@ -593,7 +602,9 @@ type BatchGetRequest struct {
 	// 1 to 100 video ids.
 	VideoIds []string `protobuf:"bytes,3,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
 	// See SetManyRequest.topology_hash.
-	TopologyHash  uint64 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
+	TopologyHash uint64 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
+	// See SetItem.traceparent.
+	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +665,13 @@ func (x *BatchGetRequest) GetTopologyHash() uint64 {
 		return x.TopologyHash
 	}
 	return 0
+}
+
+func (x *BatchGetRequest) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
 }
 
 // BatchGetResponse holds the requested reactions.
@@ -950,7 +968,7 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eSetManyRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12#\n" +
 	"\rtopology_hash\x18\x02 \x01(\x06R\ftopologyHash\x12-\n" +
-	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\"\xbd\x02\n" +
+	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\"\xdf\x02\n" +
 	"\aSetItem\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x19\n" +
 	"\bvideo_id\x18\x02 \x01(\tR\avideoId\x121\n" +
@@ -959,7 +977,8 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x10expected_version\x18\x05 \x01(\x03H\x00R\x0fexpectedVersion\x88\x01\x01\x12%\n" +
 	"\x0etimeout_micros\x18\x06 \x01(\x03R\rtimeoutMicros\x126\n" +
 	"\n" +
-	"over_limit\x18\a \x01(\v2\x17.likewise.peer.v1.UsageR\toverLimitB\x13\n" +
+	"over_limit\x18\a \x01(\v2\x17.likewise.peer.v1.UsageR\toverLimit\x12 \n" +
+	"\vtraceparent\x18\b \x01(\tR\vtraceparentB\x13\n" +
 	"\x11_expected_version\"K\n" +
 	"\x05Usage\x12\x1a\n" +
 	"\breaction\x18\x01 \x01(\bR\breaction\x12\x14\n" +
@@ -986,12 +1005,13 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
 	"\bdislikes\x18\x03 \x01(\x03R\bdislikes\x12\x10\n" +
-	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\x93\x01\n" +
+	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\xb5\x01\n" +
 	"\x0fBatchGetRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12\x17\n" +
 	"\auser_id\x18\x02 \x01(\tR\x06userId\x12\x1b\n" +
 	"\tvideo_ids\x18\x03 \x03(\tR\bvideoIds\x12#\n" +
-	"\rtopology_hash\x18\x04 \x01(\x06R\ftopologyHash\"I\n" +
+	"\rtopology_hash\x18\x04 \x01(\x06R\ftopologyHash\x12 \n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"I\n" +
 	"\x10BatchGetResponse\x125\n" +
 	"\breadings\x18\x01 \x03(\v2\x19.likewise.peer.v1.ReadingR\breadings\"{\n" +
 	"\aReading\x121\n" +
