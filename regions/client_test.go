@@ -119,7 +119,7 @@ func fetchPage(t *testing.T, target string) (int, string) {
 	return got.Status, got.Raw
 }
 
-func status(t *testing.T, target string) int {
+func statusCode(t *testing.T, target string) int {
 	t.Helper()
 	code, _ := fetchPage(t, target)
 	return code

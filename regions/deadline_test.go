@@ -54,10 +54,10 @@ func TestHealthCheckForWritesFailsWhileDatabaseIsDown(t *testing.T) {
 	n := startNode(t, "n1", func(_ *Config, deps *Deps) {
 		deps.Outage = func() time.Duration { return time.Duration(outage.Load()) }
 	})
-	require.Equal(t, http.StatusOK, status(t, n.url("/healthz/writes")))
+	require.Equal(t, http.StatusOK, statusCode(t, n.url("/healthz/writes")))
 	outage.Store(int64(12 * time.Second))
 	code, text := fetchPage(t, n.url("/healthz/writes"))
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, text, "12s")
-	require.Equal(t, http.StatusOK, status(t, n.url("/healthz")), "the node still serves counts")
+	require.Equal(t, http.StatusOK, statusCode(t, n.url("/healthz")), "the node still serves counts")
 }

@@ -107,7 +107,7 @@ func TestDrainKeepsOpsListenerOpenAndEndsItsStreams(t *testing.T) {
 		stopped := inBackground(c.home.stop)
 		requireStatus(healthv1.HealthCheckResponse_NOT_SERVING)
 		time.Sleep(time.Second)
-		require.Equal(t, http.StatusServiceUnavailable, status(t, "http://"+ops+"/healthz"))
+		require.Equal(t, http.StatusServiceUnavailable, statusCode(t, "http://"+ops+"/healthz"))
 		require.Contains(t, page(t, "http://"+ops+"/metrics"), "likewise_regions_map_epoch")
 		checked, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{})
 		require.NoError(t, err)

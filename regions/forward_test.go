@@ -115,6 +115,6 @@ func TestPeerServiceIsOnlyOnPeerListener(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		require.Empty(t, startNode(t, "single").PeerAddr())
 		c := startCluster(t, oneRegion)
-		require.Equal(t, http.StatusNotFound, status(t, c.front.url(peerv1connect.PeerServiceProbeProcedure)))
+		require.Equal(t, http.StatusNotFound, statusCode(t, c.front.url(peerv1connect.PeerServiceProbeProcedure)))
 	})
 }

@@ -111,7 +111,7 @@ func TestOpsEndpointsAreOnlyOnOpsListener(t *testing.T) {
 // R57: the node must not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.
 func TestOpsListenerHidesCommandLine(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, http.StatusNotFound, status(t, "http://"+startNode(t, "n1").opsAddr()+"/debug/pprof/cmdline"))
+	require.Equal(t, http.StatusNotFound, statusCode(t, "http://"+startNode(t, "n1").opsAddr()+"/debug/pprof/cmdline"))
 }
 
 // R53, R59
@@ -119,7 +119,7 @@ func TestHealthCheckOnBothListenersDoesNotEchoServiceName(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	for _, addr := range []string{n.PublicAddr(), n.opsAddr()} {
-		require.Equal(t, http.StatusOK, status(t, "http://"+addr+"/healthz"))
+		require.Equal(t, http.StatusOK, statusCode(t, "http://"+addr+"/healthz"))
 		for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthv1.Health_Check_FullMethodName) {
 			_, err := client.CallUnary(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))
 			require.NoError(t, err, name)

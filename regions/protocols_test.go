@@ -82,7 +82,7 @@ func TestHealthReflectionAndMetrics(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
-		require.Equal(t, http.StatusOK, status(t, n.url("/healthz")))
+		require.Equal(t, http.StatusOK, statusCode(t, n.url("/healthz")))
 		health := healthv1.NewHealthClient(dialGRPC(t, n.PublicAddr()))
 		for _, service := range []string{"", likewisev1connect.ReactionServiceName} {
 			got, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{Service: service})

@@ -37,7 +37,7 @@ func TestREST(t *testing.T) {
 		require.Equal(t, map[string]any{"reaction": "LIKE", "version": "1"}, requireOK(http.MethodGet, path, "").Body)
 		require.Equal(t, "LIKE", requireOK(http.MethodPost, "/v1/votes", `{"content_id":"cat","action":"dislike"}`).Body["previousReaction"])
 		require.Len(t, requireOK(http.MethodPost, "/v1/reactions:batchGet", `{"videoIds":["cat","dog","cat"]}`).Body["outcomes"], 3)
-		require.Equal(t, http.StatusOK, status(t, n.url("/v1/videos/cat/reaction-counts?maxStaleness=0.5s")), "counts need no token")
+		require.Equal(t, http.StatusOK, statusCode(t, n.url("/v1/videos/cat/reaction-counts?maxStaleness=0.5s")), "counts need no token")
 
 		require.Equal(t, "NONE", requireOK(http.MethodDelete, path+"?expectedVersion=2", "").Body["reaction"])
 		require.Equal(t, storage.State{Version: 3}, n.store.DB.State("cat", "alice"))
