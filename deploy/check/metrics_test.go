@@ -34,7 +34,7 @@ func loadMetricCatalog(t *testing.T) metricCatalog {
 	for code := range strings.FieldsSeq("canceled unknown deadline_exceeded resource_exhausted internal unavailable") {
 		c.literals[code] = true
 	}
-	for _, dir := range []string{"../../cmd", "../../proto/likewise", "../../regions", "../../routing", "../../storage"} {
+	for _, dir := range []string{"../../cmd", "../../internal", "../../proto/likewise", "../../regions", "../../routing", "../../storage"} {
 		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -73,6 +73,11 @@ func (c metricCatalog) addDeclaration(call *ast.CallExpr) {
 	name, labels := options[0], []string(nil)
 	if strings.HasSuffix(function.Sel.Name, "Vec") {
 		labels = stringLiterals(call.Args[1])
+	}
+	for node := range ast.Preorder(call.Args[0]) {
+		if field, ok := node.(*ast.KeyValueExpr); ok && fmt.Sprint(field.Key) == "ConstLabels" {
+			labels = append(labels, stringLiterals(field.Value)...)
+		}
 	}
 	if strings.HasPrefix(function.Sel.Name, "NewHistogram") {
 		c.labels[name+"_bucket"], c.labels[name+"_sum"], c.labels[name+"_count"] = slices.Concat(labels, []string{"le"}), labels, labels

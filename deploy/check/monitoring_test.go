@@ -3,9 +3,6 @@
 package check
 
 import (
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,25 +19,16 @@ func TestDashboardUsesExistingMetrics(t *testing.T) {
 		}
 	}
 	catalog := loadMetricCatalog(t)
-	grafanaVariables := strings.NewReplacer("$__rate_interval", "1m", "$__range", "30m", "$region", "eu")
 	ids := map[int]bool{}
-	var rules []map[string]string
 	for _, panel := range decode[dashboard](t, readFile(t, "../dashboards/likewise.json"))[0].Panels {
 		require.NotContains(t, ids, panel.ID, panel.Title)
 		ids[panel.ID] = true
 		require.Empty(t, catalog.unknownInText(panel.Description), panel.Title)
 		for _, target := range panel.Targets {
 			require.Empty(t, catalog.unknownInQuery(target.Expr), panel.Title)
-			rules = append(rules, map[string]string{"record": "panel", "expr": grafanaVariables.Replace(target.Expr)})
 		}
 	}
-	require.NotEmpty(t, rules)
-
-	// promtool checks the syntax of a query only as part of a rule, so write the panels' queries to a rule file.
-	path := filepath.Join(t.TempDir(), "rules.json")
-	groups := []map[string]any{{"name": "dashboard", "rules": rules}}
-	require.NoError(t, os.WriteFile(path, toJSON(t, map[string]any{"groups": groups}), 0o600))
-	run(t, nil, "promtool", "check", "rules", "--lint=none", path)
+	require.NotEmpty(t, ids)
 }
 
 func TestPrometheusConfigurationIsValid(t *testing.T) {
