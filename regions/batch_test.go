@@ -105,7 +105,7 @@ func TestBatchGetCounts(t *testing.T) {
 		requireSameError(t, single, got[0].GetError())
 		require.EqualValues(t, 2, got[1].GetCounts().GetLikes())
 		require.NotContains(t, got[0].String(), "10.0.0.1")
-		logged := n.logs.FilterMessage("items of a batch failed").All()
+		logged := n.logs.FilterFieldKey("items").All()
 		require.Len(t, logged, 1)
 		require.Contains(t, logged[0].ContextMap()["error"], "10.0.0.1", "the log has the cause")
 		require.Contains(t, page(t, n.url("/metrics")),

@@ -54,7 +54,7 @@ func TestForwardedWriteRaisesAlertForDatabaseFaultButNotForShortClientTimeout(t 
 
 		requireProblem(t, send("LIKE", "0.85"), http.StatusServiceUnavailable, "outcome-unknown")
 		time.Sleep(time.Second)
-		require.Equal(t, 1, c.home.logs.FilterMessage("items of a batch failed").Len())
+		require.Equal(t, 1, c.home.logs.FilterFieldKey("items").Len())
 		requireNoAlarm(t, c.front)
 		requireNoAlarm(t, c.home)
 

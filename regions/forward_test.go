@@ -88,7 +88,7 @@ func TestForwardedBatchReadEndsBeforeClientTimeout(t *testing.T) {
 			want := map[routing.Region]string{"far": "deadline_exceeded"}[c.front.routes.Map().Serving(routing.Slot(slot))]
 			require.Equal(t, want, outcome.GetError().GetCode())
 		}
-		require.Equal(t, 1, c.front.logs.FilterMessage("items of a batch failed").Len())
+		require.Equal(t, 1, c.front.logs.FilterFieldKey("items").Len())
 	})
 }
 

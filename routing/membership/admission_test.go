@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"likewise/routing"
 )
@@ -209,7 +210,7 @@ func TestJoinWithAWrongKeyFails(t *testing.T) {
 		stranger := c.start(nodeSpec{name: "c-1", key: otherKey, seeds: seeds})
 		require.Equal(t, &SeedsRefusedError{Seeds: seeds}, stranger.awaitExit())
 		require.Empty(t, stranger.latest.Load().others)
-		require.Equal(t, 2, stranger.logCount("cannot join a seed"), "one entry for each seed")
+		require.Equal(t, 2, stranger.logs.FilterMessageSnippet("cannot join a seed").FilterField(zap.Int64("failures", 1)).Len(), "one first failure for each seed")
 		require.InDelta(t, 2, testutil.ToFloat64(stranger.metrics.seedsMissing), 0)
 	})
 }

@@ -11,6 +11,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"likewise/internal/failurelog"
 )
 
 const (
@@ -36,7 +38,7 @@ const (
 // Once, when admissionPeriod has passed, joinSeeds checks for a wrong gossip key or seed address. It returns a
 // SeedsRefusedError if the node has found no other member and a seed has rejected most join attempts.
 func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
-	j := &joiner{g: g, cluster: c, unresolved: map[string]bool{}, unjoined: map[netip.AddrPort]bool{}}
+	j := &joiner{g: g, cluster: c, unresolved: map[string]*failurelog.Log{}, unjoined: map[netip.AddrPort]*failurelog.Log{}}
 	rejections, checkAt := seedRejections{}, time.Now().Add(admissionPeriod)
 	shortest := min(minRejoinInterval, g.cfg.RejoinEvery)
 	for interval := shortest; ; interval = min(2*interval, g.cfg.RejoinEvery) {
@@ -60,13 +62,12 @@ func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 	}
 }
 
-// joiner connects this node to its seeds, the configured gossip addresses of other nodes. It remembers which seeds
-// are failing, so that it logs a warning only for the first of a seed's consecutive failures.
+// joiner connects this node to its seeds, the configured gossip addresses of other nodes.
 type joiner struct {
 	g          *Gossip
 	cluster    *cluster
-	unresolved map[string]bool
-	unjoined   map[netip.AddrPort]bool
+	unresolved map[string]*failurelog.Log
+	unjoined   map[netip.AddrPort]*failurelog.Log
 }
 
 // joinAttempt is the result of one attempt to join a seed.
@@ -96,17 +97,26 @@ func (j *joiner) joinMissing(ctx context.Context) []joinAttempt {
 	}
 	_ = group.Wait() // attempts holds the errors
 
-	for _, a := range attempts {
-		switch failed := a.err != nil; {
-		case ctx.Err() != nil, failed == j.unjoined[a.seed]:
-		case failed:
-			j.g.log.Warn("cannot join a seed; retrying", zap.Stringer("peer", a.seed), zap.Error(a.err))
-		default:
-			j.g.log.Info("joined a seed", zap.Stringer("peer", a.seed))
-		}
-		j.unjoined[a.seed] = a.err != nil
+	if ctx.Err() == nil {
+		j.logAttempts(attempts)
 	}
 	return attempts
+}
+
+// logAttempts logs the failed attempts, and the recovery of each seed that is no longer missing.
+func (j *joiner) logAttempts(attempts []joinAttempt) {
+	recovered := j.unjoined
+	j.unjoined = map[netip.AddrPort]*failurelog.Log{}
+	for _, a := range attempts {
+		if a.err != nil {
+			j.unjoined[a.seed] = cmp.Or(recovered[a.seed], failurelog.New(j.g.log.With(zap.Stringer("peer", a.seed)), "cannot join a seed; retrying", "joined a seed"))
+			j.unjoined[a.seed].Record(a.err)
+			delete(recovered, a.seed)
+		}
+	}
+	for _, failures := range recovered {
+		failures.End()
+	}
 }
 
 // missingSeeds returns the addresses of the seeds that are neither live members nor this node.
@@ -118,10 +128,12 @@ func (j *joiner) missingSeeds(ctx context.Context) []netip.AddrPort {
 	var missing []netip.AddrPort
 	for _, seed := range j.g.cfg.Seeds {
 		addrs, err := resolveSeed(ctx, seed)
-		if err != nil && !j.unresolved[seed] && ctx.Err() == nil {
-			j.g.log.Warn("cannot resolve a seed; retrying", zap.String("peer", seed), zap.Error(err))
+		if j.unresolved[seed] == nil {
+			j.unresolved[seed] = failurelog.New(j.g.log.With(zap.String("peer", seed)), "cannot resolve a seed; retrying", "resolved a seed")
 		}
-		j.unresolved[seed] = err != nil
+		if ctx.Err() == nil {
+			j.unresolved[seed].Record(err)
+		}
 		for _, addr := range addrs {
 			if !slices.Contains(present, addr) && !slices.Contains(missing, addr) {
 				missing = append(missing, addr)

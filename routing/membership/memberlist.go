@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log"
 	"net"
 	"net/netip"
@@ -12,8 +13,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"golang.org/x/time/rate"
+
+	"likewise/internal/failurelog"
 )
 
 const (
@@ -224,23 +226,27 @@ func (d *delegate) memberOf(id identity, n *memberlist.Node) member {
 }
 
 // logWriter converts memberlist's log lines, such as "[WARN] memberlist: …", to zap entries.
-type logWriter struct{ log *zap.Logger }
+// Any program that reaches the gossip port can cause warnings, so warnings are summarized.
+type logWriter struct {
+	log      *zap.Logger
+	failures *failurelog.Log
+}
 
 func newLogWriter(to *zap.Logger) logWriter {
-	never := zap.LevelEnablerFunc(func(zapcore.Level) bool { return false })
-	return logWriter{log: to.WithOptions(zap.AddStacktrace(never), zap.WithCaller(false))}
+	return logWriter{log: to, failures: failurelog.New(to, "a gossip exchange failed", "gossip exchanges have stopped failing")}
 }
 
 func (w logWriter) Write(line []byte) (int, error) {
-	level, text := zapcore.InfoLevel, strings.TrimSpace(string(line))
-	switch prefix, rest, _ := strings.Cut(text, " "); prefix {
-	case "[DEBUG]":
-		level, text = zapcore.DebugLevel, rest
+	level, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
+	text = strings.TrimPrefix(text, "memberlist: ")
+	switch level {
+	case "[DEBUG]": // memberlist logs each periodic exchange of member lists
+		w.failures.Record(nil)
+		w.log.Debug("memberlist", zap.String("detail", text))
 	case "[INFO]":
-		text = rest
-	case "[WARN]", "[ERR]": // memberlist logs an unreachable peer as an error
-		level, text = zapcore.WarnLevel, rest
+		w.log.Info("memberlist", zap.String("detail", text))
+	default:
+		w.failures.Record(errors.New(text))
 	}
-	w.log.Log(level, "memberlist", zap.String("detail", strings.TrimPrefix(text, "memberlist: ")))
 	return len(line), nil
 }

@@ -35,7 +35,7 @@ type SingleConfig struct {
 // map routes every slot to that node. All methods are safe for concurrent use.
 type Single struct {
 	self   routing.Node
-	reader topologyReader
+	reader *topologyReader
 	latest atomic.Pointer[routing.Map]
 }
 
@@ -46,7 +46,7 @@ func NewSingle(cfg SingleConfig) (*Single, error) {
 	}
 	s := &Single{
 		self:   cfg.Self,
-		reader: topologyReader{read: cfg.Topology, log: cmp.Or(cfg.Log, zap.NewNop()), failures: newReadFailures(cfg.Registerer)},
+		reader: newTopologyReader(cfg.Topology, cmp.Or(cfg.Log, zap.NewNop()), newReadFailures(cfg.Registerer)),
 	}
 	s.latest.Store(routing.SingleNode(cfg.Initial, cfg.Self))
 	return s, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"likewise/internal/failurelog"
 	"likewise/routing"
 )
 
@@ -32,7 +33,7 @@ var (
 // followTopology polls the topology until ctx ends. When another node reports a higher epoch,
 // followTopology reads at once, and retries with backoff until this node has caught up.
 func (g *Gossip) followTopology(ctx context.Context) {
-	reader := &topologyReader{read: g.cfg.Topology, log: g.log, failures: g.metrics.readFailures}
+	reader := newTopologyReader(g.cfg.Topology, g.log, g.metrics.readFailures)
 	retry := backoff.NewExponentialBackOff()
 	retry.InitialInterval, retry.MaxInterval = minRetryDelay, maxRetryDelay
 	for {
@@ -66,13 +67,17 @@ func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 	})
 }
 
-// topologyReader reads the topology from the database. It logs when reads start failing and
-// when they recover. It is not safe for concurrent use.
+// topologyReader reads the topology from the database. It counts and logs failed reads.
 type topologyReader struct {
 	read     func(context.Context) (routing.Topology, error)
 	log      *zap.Logger
 	failures prometheus.Counter
-	failing  bool
+	outages  *failurelog.Log
+}
+
+func newTopologyReader(read func(context.Context) (routing.Topology, error), log *zap.Logger, failures prometheus.Counter) *topologyReader {
+	outages := failurelog.New(log, "cannot read the topology; using the last one and retrying", "reading the topology works again")
+	return &topologyReader{read: read, log: log, failures: failures, outages: outages}
 }
 
 // poll reads the topology once, and calls adopt to make the node use it. An error from adopt counts as a failed
@@ -93,13 +98,7 @@ func (r *topologyReader) poll(ctx context.Context, current routing.Topology, ado
 	if err != nil {
 		r.failures.Inc()
 	}
-	switch {
-	case err != nil && !r.failing:
-		r.log.Warn("cannot read the topology; using the last one and retrying", zap.Error(err))
-	case err == nil && r.failing:
-		r.log.Info("reading the topology works again")
-	}
-	r.failing = err != nil
+	r.outages.Record(err)
 }
 
 // jitter returns a random duration within 25% of d, so that nodes do not poll at the same moment.

@@ -69,7 +69,7 @@ func TestTopologyEpochSpreadsByGossip(t *testing.T) {
 		require.GreaterOrEqual(t, testutil.ToFloat64(second.metrics.readFailures), 3.0)
 		lagging.fail()
 		advance(time.Minute)
-		require.Equal(t, 1, second.logCount("cannot read the topology"))
+		require.Equal(t, 3, second.logCount("cannot read the topology"), "at the first failure, after 10 s and after 30 s")
 
 		lagging.set(moved)
 		awaitAll([]*testNode{second}, 2*maxRetryDelay, uses(moved))
@@ -133,7 +133,7 @@ func TestSinglePicksUpTopologyChangesFromTheDatabase(t *testing.T) {
 	})
 }
 
-func TestSingleLogsEachDatabaseOutageOnce(t *testing.T) {
+func TestSingleLogsEachDatabaseOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := new(database)
@@ -150,7 +150,7 @@ func TestSingleLogsEachDatabaseOutageOnce(t *testing.T) {
 			messages = append(messages, e.Message)
 		}
 		const failing = "cannot read the topology; using the last one and retrying"
-		require.Equal(t, []string{failing, "reading the topology works again", failing}, messages)
+		require.Equal(t, []string{failing, "reading the topology works again", failing}, slices.Compact(messages))
 	})
 }
 
@@ -161,7 +161,7 @@ func TestTopologyReadTimesOut(t *testing.T) {
 			<-ctx.Done()
 			return routing.Topology{}, context.Cause(ctx)
 		}
-		reader := &topologyReader{read: hang, log: zap.NewNop(), failures: newReadFailures(nil)}
+		reader := newTopologyReader(hang, zap.NewNop(), newReadFailures(nil))
 		ctx, cancel := context.WithTimeout(t.Context(), readTimeout+time.Second)
 		defer cancel()
 		start := time.Now()

@@ -9,9 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
-	"golang.org/x/time/rate"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
@@ -38,12 +39,10 @@ func NewJob(eraser Eraser, active func() bool, log, audit *zap.Logger, registere
 
 // Run erases users until ctx ends.
 func (j *Job) Run(ctx context.Context) {
-	warn := rate.Sometimes{Interval: time.Minute}
+	failures := failurelog.New(j.log, "erasure failed: the user's data stays until an automatic retry succeeds", "erasure works again")
 	for ctx.Err() == nil {
-		if err := j.pass(ctx); err != nil && ctx.Err() == nil {
-			warn.Do(func() {
-				j.log.Warn("erasure failed: if a user has asked to be erased, the data stays until an automatic retry succeeds", zap.Error(err))
-			})
+		if err := j.pass(ctx); ctx.Err() == nil {
+			failures.Record(err)
 		}
 		storage.Sleep(ctx, time.Second)
 	}
@@ -53,7 +52,7 @@ func (j *Job) Run(ctx context.Context) {
 func (j *Job) pass(ctx context.Context) error {
 	pending, err := j.listPending(ctx)
 	if len(pending) == 0 {
-		return err
+		return sqldb.ReportedIfDown(err)
 	}
 	store := j.eraser.Store
 	key, _, failed := readKey(ctx, store)

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 	"likewise/storage/txn"
@@ -101,12 +102,13 @@ type transactor interface {
 // Committer groups writes into transactions. Each slot has one queue and at most one
 // transaction in flight, so the writes of a slot commit in their order of arrival.
 type Committer struct {
-	cfg     Config
-	oneSlot bool // a transaction may write only one slot
-	tx      transactor
-	metrics *metrics
-	log     *zap.Logger
-	drained chan struct{} // closed at shutdown, when all accepted writes have finished
+	cfg      Config
+	oneSlot  bool // a transaction may write only one slot
+	tx       transactor
+	metrics  *metrics
+	log      *zap.Logger
+	failures []*failurelog.Log // by sqldb.Class
+	drained  chan struct{}     // closed at shutdown, when all accepted writes have finished
 
 	// outage returns an UnavailableError while the primary is down.
 	outage func() error
@@ -137,7 +139,8 @@ func New(cfg Config, db *sqldb.DB, runner *txn.Runner, registerer prometheus.Reg
 
 func newCommitter(cfg Config, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *Committer {
 	return &Committer{
-		cfg: cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
+		failures: newFailureLogs(log),
+		cfg:      cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
 		outage: func() error { return nil },
 		down:   func() <-chan struct{} { return nil },
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/guard"
 	"likewise/storage/sqldb"
@@ -131,12 +132,15 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 		})
 		endSpan(span, f)
 		if f == nil {
+			for _, failures := range c.failures {
+				failures.Record(nil)
+			}
 			return nil
 		}
 		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.IsNegativeCounter(f.Err) {
 			c.metrics.negative.Inc()
 		}
-		c.log.Warn("a write transaction failed; its writes are retried if that is safe and their deadlines allow", zap.Stringer("class", f.Class), zap.Error(f.Err))
+		c.failures[f.Class].Record(f.Err)
 		if f.Class != sqldb.Unknown {
 			for _, r := range b.requests {
 				r.rollback()
@@ -149,6 +153,15 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 		return f
 	})
 	return done, f
+}
+
+// newFailureLogs returns a log for each [sqldb.Class], so that frequent conflicts do not hide another error.
+func newFailureLogs(log *zap.Logger) (logs []*failurelog.Log) {
+	for class := range sqldb.Unknown + 1 {
+		logs = append(logs, failurelog.New(log.With(zap.Stringer("class", class)),
+			"a write transaction failed; its writes are retried if that is safe and their deadlines allow", "write transactions have stopped failing"))
+	}
+	return logs
 }
 
 // answer sends each write of a committed batch its reply.
@@ -194,7 +207,7 @@ func (c *Committer) resolveOutcome(ctx context.Context, b *batch, f *txn.Error) 
 			c.answer(b, f.Attempt)
 			return true
 		}
-		c.log.Warn("could not look up the outcome of a transaction; the node will try again", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(err))
+		c.failures[sqldb.Unknown].Record(fmt.Errorf("look up the outcome: %w", err), zap.Stringer("attempt_id", f.Attempt.ID))
 		storage.Sleep(ctx, sqldb.BackoffAfter(n))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
-	"golang.org/x/time/rate"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )
@@ -27,9 +27,9 @@ const (
 
 // Projector adds logged changes to the counts in the background, for one node's asynchronous slots.
 type Projector struct {
-	store *sqldb.DB
-	slots func() []storage.Slot
-	log   *zap.Logger
+	store    *sqldb.DB
+	slots    func() []storage.Slot
+	failures *failurelog.Log
 
 	oldestAsOf atomic.Pointer[time.Time] // nil without asynchronous slots
 	lagChanges prometheus.Gauge
@@ -42,7 +42,9 @@ type Projector struct {
 func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Projector {
 	metrics := promauto.With(registerer)
 	p := &Projector{
-		store: store, slots: slots, log: log,
+		store: store, slots: slots,
+		failures: failurelog.New(log,
+			"projection failed: with asynchronous counting, new reactions are missing from the counts until an automatic retry succeeds", "projection works again"),
 		lagChanges: metrics.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_projection_lag_changes", Help: "Changes that this node found uncounted at the start of its last round.",
 		}),
@@ -69,22 +71,22 @@ func (p *Projector) lagSeconds() float64 {
 // Run adds logged changes to the counts until ctx ends. After an error, it continues from the log
 // positions stored in the database.
 func (p *Projector) Run(ctx context.Context) {
-	warn := rate.Sometimes{Interval: time.Minute}
 	for ctx.Err() == nil {
 		began, interval := time.Now(), idleInterval
 		changes, err := p.round(ctx)
 		switch {
+		case ctx.Err() != nil:
 		case damaged(err), err != nil && !errors.Is(err, errCursorMoved):
-			if ctx.Err() == nil {
-				warn.Do(func() {
-					p.log.Warn("projection failed: with asynchronous counting, new reactions are missing from the counts until an automatic retry succeeds", zap.Error(err))
-				})
+			p.failures.Record(err)
+		default:
+			p.failures.Record(nil)
+			if changes > 0 {
+				interval = busyInterval
 			}
-		case changes > 0:
-			interval = busyInterval
 		}
 		storage.Sleep(ctx, interval-time.Since(began))
 		if err == nil && p.oldestAsOf.Load() == nil {
+			p.failures.End()
 			p.awaitAsyncSlot(ctx)
 		}
 	}
@@ -109,7 +111,7 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	backlogs, err := readBacklogs(ctx, p.store, slots)
 	if err != nil {
 		p.oldestAsOf.Store(nil) // the nodes that take over this node's slots report their lag
-		return 0, err
+		return 0, sqldb.ReportedIfDown(err)
 	}
 	var own, abandoned []backlog
 	var oldest *time.Time

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )
@@ -37,6 +38,7 @@ type Job struct {
 	reconciler Reconciler
 	slots      func() []storage.Slot
 	log        *zap.Logger
+	failureLog *failurelog.Log
 	interval   time.Duration
 	maxRecent  int
 	large      sync.Map // a set of video ids
@@ -57,6 +59,8 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 	metrics := promauto.With(registerer)
 	return &Job{
 		reconciler: r, slots: slots, log: log, interval: roundInterval, maxRecent: videosPerSecond * int(roundInterval.Seconds()),
+		failureLog: failurelog.New(log,
+			"reconcile failed: stored counts could not be checked or repaired, so a wrong count may stay until a later check", "reconcile works again"),
 		checked: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_reconcile_checked_total", Help: "Videos whose counter shards this node has compared with their reactions.",
 		}),
@@ -74,7 +78,7 @@ func (j *Job) Run(ctx context.Context) {
 	var queues sync.WaitGroup
 	repeat := func(pass func(context.Context) error, pause time.Duration) {
 		for storage.Sleep(ctx, pause) {
-			j.reportFailure(ctx, pass(ctx))
+			j.reportFailure(ctx, sqldb.ReportedIfDown(pass(ctx)))
 		}
 	}
 	queues.Go(func() { repeat(j.checkRecent, j.interval) })
@@ -146,6 +150,7 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 		return
 	}
 	j.checked.Inc()
+	j.failureLog.Record(nil)
 	if len(report.Drifts) > 0 {
 		j.log.Warn(`repaired a wrong count: see "likewise repairs"`, zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
 	}
@@ -156,7 +161,7 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 func (j *Job) reportFailure(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		j.failures.Inc()
-		j.log.Warn("reconcile failed: stored counts could not be checked or repaired, so a wrong count may stay until a later check", zap.Error(err))
+		j.failureLog.Record(err)
 		storage.Sleep(ctx, j.interval/10)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
@@ -46,9 +47,10 @@ type deletedVideo struct {
 
 // Run periodically removes the reactions of deleted videos until ctx ends. The Store must be running.
 func (c VideoCleanup) Run(ctx context.Context) {
+	failures := failurelog.New(c.Log, "the clean-up of deleted videos failed", "the clean-up of deleted videos works again")
 	for storage.Sleep(ctx, min(max(c.Retention/10, time.Second), 10*time.Minute)) {
-		if err := c.pass(ctx); err != nil && ctx.Err() == nil {
-			c.Log.Warn("the clean-up of deleted videos failed", zap.Error(err))
+		if err := c.pass(ctx); ctx.Err() == nil {
+			failures.Record(err)
 		}
 	}
 }
@@ -60,7 +62,7 @@ func (c VideoCleanup) pass(ctx context.Context) (failed error) {
 	for {
 		videos, err := sqldb.Collect(ctx, c.Store.Snapshot, pgx.RowToStructByPos[deletedVideo], "cleanup_list_videos", after, c.Retention.Seconds())
 		if err != nil || len(videos) == 0 {
-			return errors.Join(failed, err)
+			return cmp.Or(failed, sqldb.ReportedIfDown(err))
 		}
 		for _, v := range videos {
 			if after = v.ID; !v.Due {

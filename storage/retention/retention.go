@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )
@@ -129,11 +130,14 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 // metrics.
 func (s *Sweeper) Run(ctx context.Context) {
 	interval := max(time.Second, min(30*time.Second, s.cfg.Changes/10, s.cfg.Tombstones/10))
+	failures := failurelog.New(s.cfg.Log, "deleting old rows failed: expired rows use disk space until an automatic retry succeeds", "deleting old rows works again")
 	for ctx.Err() == nil {
 		more, err := s.pass(ctx)
-		if err != nil && ctx.Err() == nil {
+		if ctx.Err() != nil {
+			return
+		}
+		if failures.Record(err); err != nil {
 			s.failures.Inc()
-			s.cfg.Log.Warn("deleting old rows failed: expired rows use disk space until an automatic retry succeeds", zap.Error(err))
 		}
 		if !more {
 			storage.Sleep(ctx, interval)
@@ -144,13 +148,18 @@ func (s *Sweeper) Run(ctx context.Context) {
 // pass deletes expired rows from each table. It reports whether expired rows are left.
 func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	mayDelete, failed := s.checkConnection(ctx)
+	idle := true
 	for _, t := range s.tables {
 		slots, err := s.findOverdue(ctx, t)
+		idle = idle && len(slots) == 0
 		if err == nil && mayDelete {
 			slots, err = s.sweepSlots(ctx, t, slots)
 			more = more || len(slots) > 0
 		}
 		failed = cmp.Or(failed, err)
+	}
+	if idle {
+		return false, sqldb.ReportedIfDown(failed)
 	}
 	return more, failed
 }

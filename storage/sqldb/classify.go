@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 )
 
@@ -161,6 +162,15 @@ func EndsSession(err error) bool {
 	default:
 		return ofClass(state, "08") || ofClass(state, "25") || ofClass(state, "57")
 	}
+}
+
+// ReportedIfDown marks err as reported if the connection failed, because the heartbeat logs an outage. A job passes it
+// the error of the query that looks for work. So a job without work logs no failure during an outage.
+func ReportedIfDown(err error) error {
+	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || (err != nil && EndsSession(err)) {
+		return failurelog.ReportedError{Err: err}
+	}
+	return err
 }
 
 // IsThrottled reports whether CockroachDB limits open transactions because it has no valid licence.

@@ -48,7 +48,7 @@ func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 		if readOnly(err) || pgsession.IsRefusal(err) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
-		return err
+		return explainCondition(err)
 	}
 	if warning, ok := data[warningKey].(*warningError); ok {
 		return warning

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
+	"likewise/internal/failurelog"
 	"likewise/storage"
 )
 
@@ -29,6 +30,7 @@ type Heartbeat struct {
 	failing prometheus.Gauge
 	ahead   prometheus.Gauge
 	log     *zap.Logger
+	outages *failurelog.Log
 
 	status atomic.Pointer[primaryStatus]
 
@@ -66,7 +68,8 @@ func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *st
 			Name: "likewise_storage_heartbeat_ahead_seconds",
 			Help: "How far the heartbeat is ahead of the primary's clock. Above 0, the clock was set back, and standbys serve no counts until the clock has caught up.",
 		}),
-		log: cfg.Log,
+		log:     cfg.Log,
+		outages: failurelog.New(cfg.Log, "heartbeat to the primary failed", "heartbeat to the primary succeeds again"),
 	}
 	h.markUp() // Open has just reached the primary
 	return h
@@ -142,15 +145,11 @@ func (h *Heartbeat) recordFailure(err error) {
 		close(next.down)
 	}
 	h.failing.Set(1)
-	if last.err == nil {
-		h.log.Warn("heartbeat to the primary failed", zap.Error(err))
-	}
+	h.outages.Record(err)
 }
 
 func (h *Heartbeat) recordSuccess(b heartbeatReading) {
-	if h.status.Load().err != nil {
-		h.log.Info("heartbeat to the primary succeeds again")
-	}
+	h.outages.Record(nil)
 	h.markUp()
 	h.failing.Set(0)
 	h.clock.Observe(b.now)

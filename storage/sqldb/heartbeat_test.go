@@ -115,14 +115,15 @@ func TestHeartbeatLoop(t *testing.T) {
 	bubble("logs an outage once and the recovery once", func(t *testing.T, p heartbeatFixture) {
 		elapse(time.Second)
 		p.primary.configure(0, errors.New("connection refused"))
-		elapse(10 * time.Second)
+		elapse(9 * time.Second)
 		require.Equal(t, []string{"heartbeat to the primary failed"}, p.messages())
 		require.InDelta(t, 1, testutil.ToFloat64(p.failing), 0)
 		require.Equal(t, time.Now().UTC(), p.clock.Now().UTC(), "the clock advances during the outage")
 		p.primary.configure(0, nil)
 		elapse(time.Second)
-		require.Len(t, p.messages(), 2)
 		require.InDelta(t, 0, testutil.ToFloat64(p.failing), 0)
+		elapse(5 * time.Second)
+		require.Len(t, p.messages(), 2)
 	})
 
 	bubble("reports the duration of an outage", func(t *testing.T, p heartbeatFixture) {

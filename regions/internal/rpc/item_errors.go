@@ -58,15 +58,15 @@ func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
 	return ToItemError(public)
 }
 
-// Report counts the recorded items, and logs one line for each error code. Call it once, after the last Add.
+// Report counts the recorded items, and logs one failure for each error code. Call it once, after the last Add.
 func (e *ItemErrors) Report() {
 	if e.succeeded > 0 {
 		e.observer.batchItems.WithLabelValues(e.procedure, labelOK).Add(float64(e.succeeded))
 	}
 	for class, failed := range e.failures {
 		e.observer.batchItems.WithLabelValues(e.procedure, class.label).Add(float64(failed.count))
-		e.observer.log.Log(class.level, "items of a batch failed",
-			zap.String("procedure", e.procedure), zap.String("code", class.label), zap.Int("items", failed.count), failed.requestID, zap.Error(failed.first))
+		e.observer.logFailure(class.level, failed.first,
+			zap.String("procedure", e.procedure), zap.String("code", class.label), zap.Int("items", failed.count), failed.requestID)
 	}
 }
 

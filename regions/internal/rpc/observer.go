@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"likewise/internal/failurelog"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/countcache"
 	"likewise/storage"
@@ -29,6 +30,7 @@ const (
 // Observer counts and logs the calls of a node. It is safe for concurrent use.
 type Observer struct {
 	log        *zap.Logger
+	failures   *failurelog.Log
 	latency    *prometheus.HistogramVec
 	calls      *prometheus.CounterVec
 	batchItems *prometheus.CounterVec
@@ -39,7 +41,8 @@ type Observer struct {
 func NewObserver(log *zap.Logger, reg prometheus.Registerer) *Observer {
 	metrics := promauto.With(reg)
 	return &Observer{
-		log: log,
+		log:      log,
+		failures: failurelog.New(log, "call failed", "calls have stopped failing"),
 		latency: metrics.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "likewise_regions_call_seconds",
 			Help:    "Time to serve a call, including forwarding. High: the database or the network to the home region is slow.",
@@ -71,14 +74,24 @@ func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err e
 
 	if err = next(ctx, call); err == nil {
 		label = labelOK
+		o.failures.Record(nil)
 		return nil
 	}
 	public := publicError(ctx, err)
 	failure := classify(ctx, public, err)
 	label = failure.label
 	id := identify(ctx, public)
-	o.log.Log(failure.level, "call failed", zap.String("procedure", call.Procedure), zap.String("code", label), id, zap.Error(err))
+	o.logFailure(failure.level, err, zap.String("procedure", call.Procedure), zap.String("code", label), id)
 	return public
+}
+
+// logFailure logs a failed call. An outage fails many calls, so warnings are summarized. Each internal error is logged.
+func (o *Observer) logFailure(level zapcore.Level, err error, fields ...zap.Field) {
+	if level == zap.WarnLevel {
+		o.failures.Record(err, fields...)
+	} else if line := o.log.Check(level, "call failed"); line != nil {
+		line.Write(append([]zap.Field{zap.Error(err)}, fields...)...)
+	}
 }
 
 // Count counts a request that was rejected before it reached Observe.

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/cmd/likewise/internal/relay"
@@ -31,8 +30,7 @@ Example:
 
 // Run prints the changes as JSON lines.
 func (c *Changes) Run(ctx context.Context, std cli.Streams) error {
-	encoder := zapcore.NewConsoleEncoder(zap.NewDevelopmentEncoderConfig())
-	reader, node, err := c.NewReader(c.From, zap.New(zapcore.NewCore(encoder, zapcore.AddSync(std.Err), zap.InfoLevel)))
+	reader, node, err := c.NewReader(c.From, cli.NewLogger(std.Err, "console", zap.InfoLevel))
 	if err != nil {
 		return err
 	}

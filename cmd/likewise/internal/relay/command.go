@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"likewise/cmd/likewise/internal/cli"
 )
@@ -40,7 +38,7 @@ Example:
 
 // Run delivers changes until ctx ends.
 func (c *Command) Run(ctx context.Context, std cli.Streams) error {
-	log := newLogger(std.Err)
+	log := cli.NewLogger(std.Err, "json", zap.InfoLevel)
 	openTarget, err := c.parseTarget(log)
 	if err != nil {
 		return err
@@ -103,13 +101,6 @@ func (c *Command) explain(node *cli.Node, err error) error {
 		return fmt.Errorf("%w; to start anew, delete %s and give --from; a consumer that stores the reactions must then load them again", node.Explain(err), c.CursorFile)
 	}
 	return node.Explain(err)
-}
-
-// newLogger writes JSON lines in the format of a node's log.
-func newLogger(w io.Writer) *zap.Logger {
-	encoding := zap.NewProductionEncoderConfig()
-	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoding), zapcore.Lock(zapcore.AddSync(w)), zap.InfoLevel))
 }
 
 // serveMetric serves one metric until the caller closes the server.

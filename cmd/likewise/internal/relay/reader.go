@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"likewise/internal/failurelog"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
@@ -110,21 +111,15 @@ func rewoundTo(err error) (time.Time, bool) {
 }
 
 // retry calls attempt until it succeeds, it returns a [backoff.Permanent] error, or ctx ends.
-// It logs the first error, each different error, and the recovery.
 func retry(ctx context.Context, log *zap.Logger, action string, attempt func() error) error {
 	pauses := backoff.NewExponentialBackOff()
 	pauses.MaxInterval = 40 * time.Second // with jitter, at most a minute
-	var logged string
+	failures := failurelog.New(log, action+" failed: retrying", action+" works again")
 	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, attempt() },
 		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0),
-		backoff.WithNotify(func(err error, _ time.Duration) {
-			if err.Error() != logged {
-				logged = err.Error()
-				log.Warn(action+" failed: retrying", zap.Error(err))
-			}
-		}))
-	if err == nil && logged != "" {
-		log.Info(action + " works again")
+		backoff.WithNotify(func(err error, _ time.Duration) { failures.Record(err) }))
+	if err == nil {
+		failures.End()
 	}
 	return err
 }

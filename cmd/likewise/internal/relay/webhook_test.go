@@ -60,7 +60,8 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 		})
 		require.NoError(t, target.Deliver(t.Context(), []Event{{ID: "a", Body: []byte("1")}, {ID: "b", Body: []byte("2")}}))
 		require.Equal(t, []string{"a 1", "b 2"}, accepted)
-		require.Len(t, statuses, logs.Len(), "one line for each change of state")
+		require.Less(t, logs.Len(), 70, "one line in five minutes, after the first few")
+		require.Contains(t, logs.All()[logs.Len()-1].Message, "works again")
 		for _, line := range logs.All() {
 			require.NotContains(t, fmt.Sprint(line.ContextMap()), "hidden")
 		}

@@ -8,23 +8,17 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/regions"
 )
 
 // newLogger logs to w. The command line has validated format and level.
 func newLogger(w io.Writer, format, level string) *zap.Logger {
-	encoding := zap.NewProductionEncoderConfig()
-	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
-	encoder := zapcore.NewJSONEncoder(encoding)
-	if format == "console" {
-		encoding.EncodeLevel = zapcore.CapitalLevelEncoder
-		encoder = zapcore.NewConsoleEncoder(encoding)
-	}
 	enabled, err := zapcore.ParseLevel(level)
 	if err != nil {
 		enabled = zapcore.InfoLevel
 	}
-	core := zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), enabled)
+	core := cli.NewLogger(w, format, enabled).Core()
 	// A client can cause any number of log lines. So each second, the sampler keeps the first 100 lines of a message,
 	// and then one line in 100.
 	return zap.New(auditCore{Core: zapcore.NewSamplerWithOptions(core, time.Second, 100, 100), unsampled: core})

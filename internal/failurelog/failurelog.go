@@ -1,0 +1,96 @@
+// Package failurelog logs a repeated failure as a state: its beginning, a periodic count, and its end.
+package failurelog
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// minInterval and maxInterval bound the time between two warnings. The interval is twice the time that the
+	// failures have lasted, so a long outage writes few lines.
+	minInterval = 10 * time.Second
+	maxInterval = 5 * time.Minute
+	// settleTime is how long no attempt must fail before the recovery is logged. So an operation that alternates
+	// between failure and success does not fill the log.
+	settleTime = 5 * time.Second
+)
+
+// Log logs the failures of one repeated operation. It is safe for concurrent use, and starts no goroutine.
+type Log struct {
+	log               *zap.Logger
+	failed, recovered string
+
+	failures atomic.Int64 // since the last recovery; changed only under mu
+
+	mu          sync.Mutex
+	began, last time.Time // of the first and of the latest failure
+	ended       time.Time // of the first success after the latest failure, or zero
+	nextWarning time.Time
+}
+
+// New returns a Log that writes the message failed while the operation fails, and the message recovered afterwards.
+func New(log *zap.Logger, failed, recovered string) *Log {
+	return &Log{log: log, failed: failed, recovered: recovered}
+}
+
+// ReportedError marks a failure whose cause another Log reports. [Log.Record] ignores it.
+type ReportedError struct{ Err error }
+
+func (e ReportedError) Error() string { return e.Err.Error() }
+func (e ReportedError) Unwrap() error { return e.Err }
+
+// Record records the result of one attempt. The first failure is a warning, and so is one failure in each
+// interval. The other failures have the debug level. A success costs one atomic load while nothing fails.
+func (l *Log) Record(err error, fields ...zap.Field) {
+	if err == nil {
+		l.succeed(settleTime)
+	} else if _, reported := errors.AsType[ReportedError](err); !reported {
+		l.fail(err, fields)
+	}
+}
+
+// End records a success after which no attempt follows. If attempts have failed, it logs the recovery at once.
+func (l *Log) End() { l.succeed(0) }
+
+func (l *Log) fail(err error, fields []zap.Field) {
+	l.mu.Lock()
+	now, failures, level := time.Now(), l.failures.Add(1), zap.DebugLevel
+	if failures == 1 {
+		l.began, l.nextWarning = now, now
+	}
+	l.last, l.ended = now, time.Time{}
+	lasted := now.Sub(l.began)
+	if !now.Before(l.nextWarning) {
+		level, l.nextWarning = zap.WarnLevel, now.Add(min(max(2*lasted, minInterval), maxInterval))
+	}
+	l.mu.Unlock()
+	if line := l.log.Check(level, l.failed); line != nil {
+		line.Write(append([]zap.Field{zap.Error(err), zap.Int64("failures", failures), duration(lasted)}, fields...)...)
+	}
+}
+
+func (l *Log) succeed(settle time.Duration) {
+	if l.failures.Load() == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended.IsZero() {
+		l.ended = time.Now()
+	}
+	if time.Since(l.last) < settle {
+		return
+	}
+	if failures := l.failures.Swap(0); failures > 0 {
+		l.log.Info(l.recovered, zap.Int64("failures", failures), duration(l.ended.Sub(l.began)), zap.Time("ended", l.ended))
+	}
+}
+
+func duration(d time.Duration) zap.Field {
+	return zap.Stringer("duration", d.Round(100*time.Millisecond))
+}
