@@ -175,7 +175,7 @@ linters:
         deploy:
           files: ["$all", "!$test", "!**/cmd/likewise/internal/tools/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
           deny:
-            - { pkg: likewise/deploy, desc: "only the tools of cmd and tests start a deployment" }
+            - { pkg: likewise/deploy/local, desc: "only the tools of cmd and tests start a deployment" }
         # One way to do a thing.
         choices:
           # memberlist and http.Server accept only a *log.Logger.

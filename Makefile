@@ -29,7 +29,7 @@ endif
 
 # $(call tagged,TAG) lists the packages that have tests with a build tag.
 # $(call only,TAG) is the flag of go test that selects these tests, so that a later tier does not repeat tier 1.
-files  = grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./internal ./regions ./routing ./storage ./deploy ./e2e
+files  = grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e
 tagged = $(sort $(dir $(shell $(files))))
 only   = -run "^($$($(files) | xargs grep -hoE '^func Test\w+' | cut -c 6- | paste -sd '|' -))$$"
 

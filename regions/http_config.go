@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/internal/tlsreload"
+	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/gateway"
 	"likewise/regions/internal/peer"
 )

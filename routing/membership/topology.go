@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/routing"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 	"likewise/storage/txn"

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )

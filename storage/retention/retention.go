@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )

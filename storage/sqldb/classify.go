@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/storage"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"likewise/internal/tlsreload"
+	"likewise/deploy/tlsreload"
 	"likewise/storage"
 	"likewise/storage/sqldb/pgsession"
 )

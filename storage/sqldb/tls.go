@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"likewise/internal/tlsreload"
+	"likewise/deploy/tlsreload"
 )
 
 // tlsSources returns a source for each URL of cfg that names a certificate or a CA.

@@ -16,7 +16,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
-	"likewise/internal/tlsreload"
+	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/status"
 	"likewise/routing"

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"likewise/internal/tlsreload"
+	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
 	"likewise/routing"

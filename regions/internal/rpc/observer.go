@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"likewise/internal/failurelog"
+	"likewise/deploy/failurelog"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/countcache"
 	"likewise/storage"
