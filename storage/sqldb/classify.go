@@ -3,7 +3,6 @@ package sqldb
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -182,17 +181,6 @@ func IsLockTimeout(err error) bool { return SQLState(err) == "55P03" } // lock_n
 // IsShutdown reports whether the server ended a session because it is shutting down or, on
 // CockroachDB, draining.
 func IsShutdown(err error) bool { return SQLState(err) == "57P01" } // admin_shutdown
-
-var errShardMissing = errors.New("a count cannot be lowered, because its counter shard is missing")
-
-// SubtractionError adds the meaning to an error of the statement subtract_counter_shards. That
-// statement reports a missing counter shard by a failed cast, as other statements report their conditions.
-func SubtractionError(err error) error {
-	if SQLState(err) == "22P02" { // invalid_text_representation
-		return fmt.Errorf("%w: %w", errShardMissing, err)
-	}
-	return err
-}
 
 // IsNegativeCounter reports whether the database refused to let a count fall
 // below zero. A missing counter shard counts as zero.

@@ -136,9 +136,8 @@ func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done f
 		batch.Queue(texts["lock_counter_shards"], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
 	}
 	if n := len(subtract); n > 0 {
-		collect := att.collectShards(done, new(int64))
 		batch.Queue(texts["subtract_counter_shards"], append(att.Plan.deltaArgs(subtract), int64(n))...).
-			Query(func(rows pgx.Rows) error { return sqldb.SubtractionError(collect(rows)) })
+			Query(att.collectShards(done, new(int64)))
 	}
 	if len(add) > 0 {
 		batch.Queue(texts["add_counter_shards"], att.Plan.deltaArgs(add)...).
