@@ -206,7 +206,7 @@ func (n *Node) explainNoReply(err error) error {
 	}
 }
 
-// describeDetails describes the error details on which an operator can act.
+// describeDetails describes the error details on which an operator can act, and adds the request id of a node's failure.
 func describeDetails(failed *connect.Error) string {
 	var text strings.Builder
 	for _, detail := range failed.Details() {
@@ -227,6 +227,9 @@ func describeDetails(failed *connect.Error) string {
 		case *likewisev1.RetryAfter:
 			fmt.Fprintf(&text, "; try again in %s", m.GetDelay().AsDuration())
 		}
+	}
+	if id := failed.Meta().Get("Likewise-Request-Id"); id != "" && StatusOfCode(failed.Code()) == StatusFailed {
+		fmt.Fprintf(&text, " (request id %s)", id)
 	}
 	return text.String()
 }
