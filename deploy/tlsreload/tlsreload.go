@@ -72,6 +72,9 @@ func (s *Source) reload() {
 	if err == nil && len(next.Certificates) < len(s.current.Certificates) {
 		err = errNoCertificate
 	}
+	if err == nil && isValid(s.current) && !isValid(next) {
+		err = errNotValid
+	}
 	switch {
 	case err != nil && !s.failing:
 		s.log.Warn("the TLS files are unusable: new connections use the previous certificate and CAs", zap.Error(err))
@@ -84,6 +87,15 @@ func (s *Source) reload() {
 
 // errNoCertificate occurs if a default file disappears, such as ~/.postgresql/postgresql.crt.
 var errNoCertificate = errors.New("the certificate's file is missing")
+
+var errNotValid = errors.New("the certificate has expired, or is not valid yet")
+
+// isValid reports whether the certificate of cfg, if there is one, is valid now.
+func isValid(cfg *tls.Config) bool {
+	return !slices.ContainsFunc(cfg.Certificates, func(c tls.Certificate) bool {
+		return time.Now().Before(c.Leaf.NotBefore) || time.Now().After(c.Leaf.NotAfter)
+	})
+}
 
 func equal(a, b *tls.Config) bool {
 	return a.RootCAs.Equal(b.RootCAs) && slices.EqualFunc(a.Certificates, b.Certificates, func(a, b tls.Certificate) bool {

@@ -22,6 +22,8 @@ func TestSourceKeepsLastValidFilesAndLogsEachChangeOnce(t *testing.T) {
 			leaf := &x509.Certificate{NotAfter: time.Now().AddDate(0, 0, int(days))}
 			return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{{days}}, Leaf: leaf}}}
 		}
+		early := validFor(60)
+		early.Certificates[0].Leaf.NotBefore = time.Now().Add(time.Hour)
 		files, readErr := validFor(30), error(nil)
 		core, logs := observer.New(zap.InfoLevel)
 		registry := prometheus.NewRegistry()
@@ -37,6 +39,8 @@ func TestSourceKeepsLastValidFilesAndLogsEachChangeOnce(t *testing.T) {
 			{"unreadable", nil, fs.ErrNotExist, 30, 1},
 			{"still unusable", &tls.Config{}, nil, 30, 0},
 			{"restored", validFor(30), nil, 30, 1},
+			{"expired", validFor(0), nil, 30, 1},
+			{"not valid yet", early, nil, 30, 0},
 			{"renewed", validFor(90), nil, 90, 1},
 		} {
 			files, readErr = step.files, step.err
