@@ -31,7 +31,7 @@ func (s *Server) opsEndpoints() gateway.Config {
 	cfg.Pages["/debug/pprof/profile"] = s.untilDrain(http.HandlerFunc(pprof.Profile))
 	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))
 	cfg.Pages["/debug/routes"] = http.HandlerFunc(s.router.ServeRoutes)
-	cfg.Pages[status.Path] = http.HandlerFunc(s.serveStatus)
+	cfg.Pages[status.Path] = s.statusPage()
 	if s.deps.Gatherer != nil {
 		cfg.Pages["/metrics"] = promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{})
 	}

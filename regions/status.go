@@ -11,13 +11,38 @@ import (
 	"likewise/routing"
 )
 
-// statusTimeout is how long the status page waits for the database and for the other nodes.
-const statusTimeout = 3 * time.Second
+const (
+	// statusTimeout is how long the status page waits for the database and for the other nodes.
+	statusTimeout = 3 * time.Second
+	// statusMaxAge is how long all requests share one report. The page needs no token, so a request must not cost
+	// database queries and a call to each node.
+	statusMaxAge = time.Second
+)
 
-// serveStatus asks the database and all ready nodes concurrently, and serves a status.Report. A failure to reach one of
-// them is part of the report.
-func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
+// statusPage returns the handler that serves a status.Report.
+func (s *Server) statusPage() http.HandlerFunc {
+	var mu sync.Mutex
+	var page []byte
+	var madeAt time.Time
+	current := func(ctx context.Context) []byte {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(madeAt) >= statusMaxAge {
+			// A client that disconnects must not spoil the report for the others.
+			page, _ = json.Marshal(s.readStatus(context.WithoutCancel(ctx))) // a Report has no NaN
+			madeAt = time.Now()
+		}
+		return page
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(current(r.Context())) // fails only if the client has disconnected
+	}
+}
+
+// readStatus asks the database and all ready nodes concurrently. A failure to reach one of them is part of the report.
+func (s *Server) readStatus(ctx context.Context) status.Report {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var asked sync.WaitGroup
 	var database status.Database
@@ -35,12 +60,11 @@ func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	asked.Wait()
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(status.New(s.cfg.Node, routes, answers, database)) // fails only if the client has disconnected
+	return status.New(s.cfg.Node, routes, answers, database)
 }
 
 func (s *Server) ownHealth() *status.Health {
-	health := &status.Health{Outage: s.deps.Outage().Seconds(), KeysMissing: s.auth.KeysMissing()}
+	health := &status.Health{Outage: s.deps.Outage().Seconds(), CallsFailing: s.observer.Failing().Seconds(), KeysMissing: s.auth.KeysMissing()}
 	if s.deps.Gatherer != nil {
 		families, _ := s.deps.Gatherer.Gather() // after an error, it still returns the other metrics
 		health.ReadMetrics(families)

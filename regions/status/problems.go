@@ -117,6 +117,9 @@ func (r *Report) checkStates(nodes []Node) {
 }
 
 func (r *Report) checkHealth(nodes []Node) {
+	r.addForNodes(nodes, `Search the node's log for "call failed".`, func(h Health) string {
+		return when(h.CallsFailing > maxOutage && h.Outage <= maxOutage, "calls keep failing") // an outage is its own problem
+	})
 	r.addForNodes(nodes, "Check --jwks-url and the issuer. Calls with its tokens fail.", func(h Health) string {
 		return when(h.KeysMissing, "the token issuer's keys are not loaded")
 	})

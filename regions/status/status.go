@@ -72,6 +72,8 @@ type Node struct {
 type Health struct {
 	// Outage is how long the node's database has not accepted writes.
 	Outage float64 `json:"database_outage_seconds"`
+	// CallsFailing is how long calls have kept failing for a reason other than a client's mistake.
+	CallsFailing float64 `json:"calls_failing_seconds"`
 	// Follower is the state of the node's follower, or "" without a follower. FollowerLag is nil until it is known.
 	Follower     string   `json:"follower,omitempty"`
 	FollowerLag  *float64 `json:"follower_lag_seconds,omitempty"`

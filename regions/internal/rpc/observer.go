@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -27,6 +28,10 @@ const (
 	labelProjectionLag = "projection_lag"
 )
 
+// failureGap is the time without a failed call that ends a series of failures. It exceeds the default deadline,
+// because a write may fail only at its deadline.
+const failureGap = 10 * time.Second
+
 // Observer counts and logs the calls of a node. It is safe for concurrent use.
 type Observer struct {
 	log        *zap.Logger
@@ -35,6 +40,9 @@ type Observer struct {
 	calls      *prometheus.CounterVec
 	batchItems *prometheus.CounterVec
 	panics     prometheus.Counter
+
+	mu                        sync.Mutex
+	firstFailure, lastFailure time.Time // of the latest series of failures
 }
 
 // NewObserver returns an Observer, and registers its metrics with reg unless reg is nil.
@@ -87,11 +95,34 @@ func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err e
 
 // logFailure logs a failed call. An outage fails many calls, so warnings are summarized. Each internal error is logged.
 func (o *Observer) logFailure(level zapcore.Level, err error, fields ...zap.Field) {
+	if level >= zap.WarnLevel {
+		o.extendFailures()
+	}
 	if level == zap.WarnLevel {
 		o.failures.Record(err, fields...)
 	} else if line := o.log.Check(level, "call failed"); line != nil {
 		line.Write(append([]zap.Field{zap.Error(err)}, fields...)...)
 	}
+}
+
+func (o *Observer) extendFailures() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now := time.Now()
+	if now.Sub(o.lastFailure) >= failureGap {
+		o.firstFailure = now
+	}
+	o.lastFailure = now
+}
+
+// Failing returns how long the current series of failed calls has lasted, or 0. Clients' mistakes do not count.
+func (o *Observer) Failing() time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.lastFailure) >= failureGap {
+		return 0
+	}
+	return o.lastFailure.Sub(o.firstFailure)
 }
 
 // Count counts a request that was rejected before it reached Observe.
