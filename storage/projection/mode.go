@@ -38,7 +38,7 @@ var (
 	errCursorLocked = errors.New("another transaction holds the slot's row in the table cursors")
 )
 
-// Lag returns how many slots count asynchronously, and the age of the oldest as-of among these slots.
+// Lag returns how many slots count asynchronously, and how far the slowest of these slots is behind its log.
 func Lag(ctx context.Context, store *sqldb.DB) (slots int, lag time.Duration, _ error) {
 	backlogs, err := readBacklogs(ctx, store, storage.AllSlots())
 	for _, b := range backlogs {

@@ -165,8 +165,9 @@ func EndsSession(err error) bool {
 
 // ReportedIfDown marks err as reported if the connection failed, because the heartbeat logs an outage. A job passes it
 // the error of the query that looks for work. So a job without work logs no failure during an outage.
+// A refused login is not marked, because the heartbeat's open connection may still work.
 func ReportedIfDown(err error) error {
-	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || (err != nil && EndsSession(err)) {
+	if err != nil && EndsSession(err) {
 		return failurelog.ReportedError{Err: err}
 	}
 	return err

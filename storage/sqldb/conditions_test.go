@@ -1,7 +1,10 @@
 package sqldb
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/failurelog"
 )
 
 func TestExplainConditionKnowsEveryStatement(t *testing.T) {
@@ -29,6 +34,24 @@ func TestExplainConditionKnowsEveryStatement(t *testing.T) {
 			err := explainCondition(&pgconn.PgError{Code: "22P02", Message: fmt.Sprintf(format, condition)})
 			require.NotContains(t, err.Error(), "type")
 			require.Equal(t, "22P02", SQLState(err))
+			require.Equal(t, condition == "counter shard missing", IsNegativeCounter(err))
 		}
+	}
+}
+
+func TestReportedIfDownDoesNotHideRefusedLogin(t *testing.T) {
+	t.Parallel()
+	cfg, err := pgconn.ParseConfig("host=127.0.0.1")
+	require.NoError(t, err)
+	for cause, want := range map[error]bool{
+		net.ErrClosed:                  true,
+		&pgconn.PgError{Code: "57P03"}: true,  // cannot_connect_now
+		&pgconn.PgError{Code: "28P01"}: false, // invalid_password
+		&pgconn.PgError{Code: "53300"}: false, // too_many_connections
+	} {
+		cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) { return nil, cause }
+		_, err := pgconn.ConnectConfig(t.Context(), cfg)
+		_, reported := errors.AsType[failurelog.ReportedError](ReportedIfDown(err))
+		require.Equal(t, want, reported, err)
 	}
 }
