@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
-	"golang.org/x/time/rate"
 
 	"likewise/cmd/likewise/internal/cli"
+	"likewise/deploy/failurelog"
 )
 
 // traceFlushTimeout limits how long an unreachable collector delays the node's exit.
@@ -68,15 +68,25 @@ func (n *node) openTraces(ctx context.Context) error {
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err))
 	}
-	warnings := rate.Sometimes{Interval: time.Minute}
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		warnings.Do(func() { n.log.Warn("could not export traces", zap.Error(err)) })
-	}))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { n.log.Warn("OpenTelemetry reported an error", zap.Error(err)) }))
 	exporter, err := otlptracehttp.New(ctx)
 	if err != nil {
 		return fmt.Errorf("create the exporter of traces: %w", err)
 	}
-	n.traces = sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(service))
+	failures := failurelog.New(n.log, "cannot export traces", "exporting traces works again")
+	n.traces = sdktrace.NewTracerProvider(sdktrace.WithBatcher(loggingExporter{exporter, failures}), sdktrace.WithResource(service))
+	return nil
+}
+
+// loggingExporter logs failed exports itself, because the SDK would report each failure, and no recovery.
+type loggingExporter struct {
+	sdktrace.SpanExporter
+
+	failures *failurelog.Log
+}
+
+func (e loggingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	e.failures.Record(e.SpanExporter.ExportSpans(ctx, spans))
 	return nil
 }
 
