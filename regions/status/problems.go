@@ -11,10 +11,10 @@ import (
 
 // The limits above which a lag is a problem, in seconds.
 const (
-	maxOutage       = 3         // as for /healthz/writes
+	maxOutage       = 3         // the limit of /healthz/writes
 	maxCountLag     = 10        // of a follower or the projection; a takeover of slots is faster
-	maxRetentionLag = 3600      // as for the alert
-	maxErasureLag   = 24 * 3600 // as for the alert
+	maxRetentionLag = 3600      // the limit of the alert
+	maxErasureLag   = 24 * 3600 // the limit of the alert
 	// minCertificateDays is the limit of the alert. Issuers renew a certificate of 90 days earlier.
 	minCertificateDays = 14
 )
@@ -27,7 +27,7 @@ func FormatSeconds(seconds float64) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// findProblems fills in the problems, the gravest first.
+// findProblems fills in the problems, the most serious first.
 func (r *Report) findProblems() {
 	var nodes []Node
 	for _, region := range r.Regions {
@@ -64,7 +64,7 @@ func (r *Report) addForNodes(nodes []Node, advice string, fault func(Health) str
 	}
 }
 
-func when(condition bool, text string) string { //nolint:revive // the condition is no setting
+func when(condition bool, text string) string { //nolint:revive // the parameter is not an option
 	if condition {
 		return text
 	}

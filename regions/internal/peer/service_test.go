@@ -3,12 +3,14 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"likewise/deploy/tlsreload"
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
 	"likewise/regions/internal/rpc"
@@ -86,7 +89,7 @@ func TestServiceAcceptsOnlyNodes(t *testing.T) {
 	}
 }
 
-func TestClientRefusesServerThatIsNoNode(t *testing.T) {
+func TestClientAcceptsOnlyNodes(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		for name, read := range map[string]func() (*tls.Config, error){
 			"node":                           c.ca.TLS(t, CertificateName),
@@ -105,6 +108,22 @@ func TestClientRefusesServerThatIsNoNode(t *testing.T) {
 			clientEnd.Close()
 			require.Equal(t, name == "node", err == nil, "%s: %v", name, err)
 		}
+	})
+}
+
+func TestTLSConfigRefusesWrongUsageAndRemovedCA(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		files := testkit.NewCA(t).TLS(t, CertificateName)
+		source, err := tlsreload.New("peer", func() (*tls.Config, error) { return files() }, zap.NewNop(), nil)
+		require.NoError(t, err)
+		config, old := tlsConfig(source, x509.ExtKeyUsageClientAuth), tls.ConnectionState{PeerCertificates: []*x509.Certificate{source.Certificate().Leaf}}
+		require.NoError(t, config.VerifyConnection(old))
+		require.ErrorContains(t, tlsConfig(source, x509.ExtKeyUsageCodeSigning).VerifyConnection(old), "key usage")
+
+		files = testkit.NewCA(t).TLS(t, CertificateName)
+		<-time.After(time.Second)
+		require.ErrorContains(t, config.VerifyConnection(old), "unknown authority")
 	})
 }
 
