@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
@@ -37,7 +36,7 @@ func (c *collector) trace(t *testing.T, id string) (spans map[string]*tracev1.Sp
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var data tracev1.TracesData
-	assert.NoError(t, proto.Unmarshal(c.received, &data))
+	require.NoError(t, proto.Unmarshal(c.received, &data))
 	spans = make(map[string]*tracev1.Span)
 	for _, node := range data.GetResourceSpans() {
 		attributes := make(map[string]string)

@@ -43,7 +43,7 @@ func New(use string, read ReadFunc, log *zap.Logger, registerer prometheus.Regis
 	}
 	s := &Source{read: read, log: log.With(zap.String("use", use)), current: first, readAt: time.Now()}
 	if len(first.Certificates) > 0 {
-		promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{
+		promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{ //nolint:promlinter // operators plan renewals in days
 			Name:        "likewise_certificate_days_left",
 			Help:        "Days until the certificate that new connections use expires. Low: the files were not renewed, or the node refuses the new files.",
 			ConstLabels: prometheus.Labels{"use": use},

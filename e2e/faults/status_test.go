@@ -54,7 +54,7 @@ func TestStatusNamesEachFault(t *testing.T) {
 	require.NoError(t, os.Symlink(testcluster.Binary(t), link))
 	c := testcluster.Start(t, cluster.Config{
 		DatabaseURL: url,
-		BinaryOf: func(node string) string { return map[string]string{"us-2": link}[node] },
+		BinaryOf:    func(node string) string { return map[string]string{"us-2": link}[node] },
 		FollowerURLOf: func(region string) string {
 			return map[string]string{"us": storagetest.StandbyURL(t, standby, url)}[region]
 		},
@@ -66,7 +66,7 @@ func TestStatusNamesEachFault(t *testing.T) {
 	c.Node("us-2").Kill()
 	require.NoError(t, c.Node("us-2").Restart(t.Context()))
 	awaitStatus(t, c, 1, `^PROBLEM +us-2 runs version v9.0.0, but`)
-	require.EqualValues(t, 1, c.Metric(t, c.Node("us-2"), "likewise_build_info", "version=v9.0.0"))
+	require.InDelta(t, 1, c.Metric(t, c.Node("us-2"), "likewise_build_info", "version=v9.0.0"), 0)
 
 	require.NoError(t, standby.PauseReplay(t.Context()))
 	c.Node("ap-2").Kill()

@@ -187,7 +187,7 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 		require.Less(t, db.counts(t, "cat").AsOf, undone.CommittedAt)
 		require.Positive(t, testutil.ToFloat64(p.lagChanges))
 		require.Positive(t, p.lagSeconds())
-		require.EqualValues(t, negatives, testutil.ToFloat64(p.negatives), damage)
+		require.InDelta(t, negatives, testutil.ToFloat64(p.negatives), 0, damage)
 	}
 }
 

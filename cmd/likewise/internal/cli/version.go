@@ -9,7 +9,7 @@ import (
 // version replaces the version that the Go toolchain records. A build without the Git repository can set it:
 //
 //	go build -ldflags '-X likewise/cmd/likewise/internal/cli.version=v1.2.3' ./cmd/likewise
-var version string //nolint:gochecknoglobals // the linker sets it
+var version string
 
 // BinaryVersion returns the version of this binary, in at most 64 characters, because gossip has little room.
 func BinaryVersion() string {
