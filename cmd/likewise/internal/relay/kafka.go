@@ -37,6 +37,7 @@ type kafka struct {
 	topic   string
 	options []kgo.Opt
 	client  *kgo.Client
+	primed  bool // the client has written a record, so it knows the topic's partitions
 	log     *zap.Logger
 }
 
@@ -144,7 +145,7 @@ func (k *kafka) Deliver(ctx context.Context, events []Event) error {
 		client, clientErr := kgo.NewClient(k.options...)
 		if clientErr == nil {
 			k.client.Close()
-			k.client = client
+			k.client, k.primed = client, false
 		}
 		return errors.Join(err, clientErr)
 	})
@@ -152,6 +153,15 @@ func (k *kafka) Deliver(ctx context.Context, events []Event) error {
 
 // produce sends the events, and waits until Kafka has acknowledged or refused each record.
 func (k *kafka) produce(ctx context.Context, events []Event) error {
+	// A new client assigns records to partitions while it already sends them. A record could then overtake a refused
+	// record. So the first event goes alone.
+	if !k.primed && len(events) > 0 {
+		k.primed = true
+		if err := k.produce(ctx, events[:1]); err != nil {
+			return err
+		}
+		events = events[1:]
+	}
 	var result kgo.FirstErrPromise
 	for _, event := range events {
 		if change := event.Change; change != nil {

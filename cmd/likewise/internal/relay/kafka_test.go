@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -78,12 +79,14 @@ func TestKafkaKeepsOrderOfKeyAcrossRetries(t *testing.T) {
 	for name, test := range map[string]struct {
 		request kmsg.Key
 		err     *kerr.Error // nil closes the connection
+		spared  int32       // the number of requests that pass before the fault
 		repeats bool        // the relay sends the page again
 	}{
 		"lost connection":      {request: kmsg.Produce},
-		"too few replicas":     {request: kmsg.Produce, err: kerr.NotEnoughReplicas},
-		"timeout after append": {request: kmsg.Produce, err: kerr.RequestTimedOut},
-		"refused batch":        {request: kmsg.Produce, err: kerr.InvalidRecord, repeats: true},
+		"too few replicas":     {request: kmsg.Produce, err: kerr.NotEnoughReplicas, spared: 1},
+		"timeout after append": {request: kmsg.Produce, err: kerr.RequestTimedOut, spared: 1},
+		"refused first record": {request: kmsg.Produce, err: kerr.InvalidRecord},
+		"refused batch":        {request: kmsg.Produce, err: kerr.InvalidRecord, spared: 1, repeats: true},
 		"refused producer id":  {request: kmsg.InitProducerID, err: kerr.ClusterAuthorizationFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +101,8 @@ func TestKafkaKeepsOrderOfKeyAcrossRetries(t *testing.T) {
 					return nil, errors.New("close the connection"), true
 				})
 			} else {
-				fault := cluster.Fault(kfake.Fault{Keys: []kmsg.Key{test.request}, Err: test.err})
+				var requests atomic.Int32
+				fault := cluster.Fault(kfake.Fault{Keys: []kmsg.Key{test.request}, Err: test.err, When: func(kmsg.Request) bool { return requests.Add(1) > test.spared }})
 				defer func() { require.Equal(t, 1, fault.Hits()) }()
 			}
 			require.NoError(t, kafkaTarget(t, cluster).Deliver(t.Context(), kafkaEvents(versions)))

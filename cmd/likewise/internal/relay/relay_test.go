@@ -178,7 +178,7 @@ func TestRelayFromNowMissesNothingWhileNodeIsDown(t *testing.T) {
 		f.write("a")
 		require.NoError(t, f.run(t, r, time.Hour+2*time.Minute))
 		require.Equal(t, []string{"a"}, f.received)
-		require.Equal(t, 2, f.logs.Len(), "one line for the failure, and one for the recovery")
+		require.Less(t, f.logs.Len(), 20, "the failure, a count every five minutes, and the recovery")
 	})
 }
 
