@@ -27,7 +27,10 @@ func (c *Completion) Run(parsed *kong.Context, std Streams) error {
 	if c.Line == "" {
 		_, err := fmt.Fprintln(std.Out, map[string]string{
 			"bash": `_likewise() { COMPREPLY=($(likewise completion bash --line="${COMP_LINE:0:COMP_POINT}")); }; complete -o default -F _likewise likewise`,
-			"zsh":  `_likewise() { compadd -- $(likewise completion zsh --line="${words[1,CURRENT]}") || _files; }; compdef _likewise likewise`,
+			// From a file in fpath, zsh runs this script as the function _likewise, at the first completion.
+			"zsh": `#compdef likewise
+_likewise() { compadd -- $(likewise completion zsh --line="${words[1,CURRENT]}") || _files; }
+if [[ $funcstack[1] == _likewise ]]; then _likewise; else compdef _likewise likewise; fi`,
 			"fish": `complete -c likewise -a '(likewise completion fish --line=(commandline -cp))'`,
 		}[c.Shell])
 		return err
