@@ -168,7 +168,7 @@ services:
     <<: *likewise
     build:
       context: ../..
-      dockerfile: deploy/compose/Dockerfile
+      dockerfile: deploy/release/Dockerfile
     command: [migrate]
     restart: "no"
     healthcheck: {disable: true}
