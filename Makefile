@@ -1,7 +1,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build demo test test-environments test-faults test-negative soak bench generate fmt lint
+.PHONY: help build demo test test-environments test-faults test-negative test-release soak bench generate fmt lint
 
 # The tools have their own modules, so that they do not change the service's dependencies.
 BUF    := go tool -modfile=proto/tools/go.mod buf
@@ -37,7 +37,7 @@ only   = -run "^($$($(files) | xargs grep -hoE '^func Test\w+' | cut -c 6- | pas
 REQUIRE_TESTS := { none=0; while IFS= read -r line; do echo "$$line"; [[ $$line != *"no tests to run"* ]] || none=1; done; exit $$none; }
 
 # The test packages share one binary, instead of building it once each.
-test test-environments test-faults test-negative soak: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
+test test-environments test-faults test-negative test-release soak: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
 test-faults soak: export LIKEWISE_SEED := $(SEED)
 test-faults soak: export LIKEWISE_COUNTING := $(COUNTING)
 
@@ -78,6 +78,11 @@ test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
 	@go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
+test-release: build ## Build a release in bin/release, and test its archives, packages and image; needs Linux and root
+	@$(INSTALL_DATABASE)
+	e2e/environments/with-programs --release goreleaser release --snapshot --clean
+	LIKEWISE_RELEASE=$(CURDIR)/bin/release e2e/environments/with-programs --release go test -count=1 -timeout 30m -tags release $(call tagged,release)
+
 soak: build ## Run the simulation and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
 	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions
@@ -112,8 +117,8 @@ lint: ## Check the code, the protocol, and that generated files are current
 	@if release=$$(git describe --tags --abbrev=0 2>/dev/null); then $(BUF) breaking --against ".git#tag=$$release"; fi
 	go -C proto/tools tool validate ../openapi/openapi.yaml
 	go -C proto/tools tool validate ../openapi/openapi.json
-	$(LINT) run --build-tags environments,faults,soak
-	$(LINT) run --build-tags environments,faults,soak,unguarded
+	$(LINT) run --build-tags environments,faults,soak,release
+	$(LINT) run --build-tags environments,faults,soak,release,unguarded
 	cd proto/tools && $(LINT) run
 	cd e2e/compare && $(LINT) run
 	GOOS=darwin go build ./storage/sqldb

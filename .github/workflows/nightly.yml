@@ -11,14 +11,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test RACE=1, test-environments, test-faults, test-faults COUNTING=async, soak DURATION=30m]
+        target: [test RACE=1, test-environments, test-release, test-faults, test-faults COUNTING=async, soak DURATION=30m]
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with: {persist-credentials: false}
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
-      - name: Install micromamba, which fetches the PostgreSQL versions of make test-environments
-        if: matrix.target == 'test-environments'
+      - name: Install micromamba, which fetches goreleaser and the PostgreSQL versions
+        if: matrix.target == 'test-environments' || matrix.target == 'test-release'
         run: |
           "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels -c conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/micromamba
