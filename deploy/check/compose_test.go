@@ -16,11 +16,15 @@ import (
 	"likewise/deploy/local/certs"
 )
 
+// composeProject holds the fields of a loaded Compose file that the tests read.
+type composeProject struct{ Services map[string]composeService }
+
 // composeService holds the fields of a Compose service that the tests read.
 type composeService struct {
 	Image       string
 	Command     []string
 	Environment map[string]string
+	Healthcheck struct{ Test []string }
 	Volumes     []struct{ Type, Source string }
 	Ports       []struct {
 		HostIP    string `json:"host_ip"`
@@ -28,31 +32,30 @@ type composeService struct {
 	}
 }
 
-// runPrepare runs a copy of compose/prepare in a temporary folder, and returns the folder.
+// runPrepare runs a copy of compose/cockroachdb/prepare in a temporary folder, and returns the folder.
 // The script writes the file .env and the folder secrets there.
 func runPrepare(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	script := filepath.Join(dir, "prepare")
-	require.NoError(t, os.WriteFile(script, readFile(t, "../compose/prepare"), 0o600))
+	require.NoError(t, os.WriteFile(script, readFile(t, "../compose/cockroachdb/prepare"), 0o600))
 	run(t, nil, "bash", script)
 	return dir
 }
 
-// renderCompose validates compose.yaml and returns its services. dir is the result of runPrepare.
+// renderCompose validates the file for CockroachDB and returns its services. dir is the result of runPrepare.
 func renderCompose(t *testing.T, dir string) map[string]composeService {
 	t.Helper()
-	config := run(t, nil, "docker-compose", "--file", "../compose/compose.yaml", "--env-file", filepath.Join(dir, ".env"), "config")
-	services := decode[struct{ Services map[string]composeService }](t, config)[0].Services
-	require.NotEmpty(t, services)
-	return services
+	config := run(t, nil, "docker-compose", "--file", "../compose/cockroachdb/compose.yaml",
+		"--env-file", filepath.Join(dir, ".env"), "config")
+	return decode[composeProject](t, config)[0].Services
 }
 
-func TestComposeServicesAreValidAndConsistent(t *testing.T) {
+func TestComposeCockroachDBServicesAreValidAndConsistent(t *testing.T) {
 	t.Parallel()
 	dir := runPrepare(t)
 	services := renderCompose(t, dir)
-	balancer, prometheus := string(readFile(t, "../compose/haproxy.cfg")), string(readFile(t, "../compose/prometheus.yaml"))
+	balancer, prometheus := string(readFile(t, "../compose/cockroachdb/haproxy.cfg")), string(readFile(t, "../compose/cockroachdb/prometheus.yaml"))
 
 	t.Run("the binary accepts every variable", func(t *testing.T) {
 		require.Equal(t, "likewise", services["migrate"].Image, "the loop below finds nodes by this image name")
@@ -75,6 +78,10 @@ func TestComposeServicesAreValidAndConsistent(t *testing.T) {
 				require.Contains(t, prometheus, strings.Replace(service.Environment["LIKEWISE_OPS_LISTEN"], "0.0.0.0", name, 1))
 			}
 		}
+	})
+	t.Run("nodes trust the address that HAProxy reports", func(t *testing.T) {
+		require.Contains(t, balancer, "option forwardfor")
+		require.NotEmpty(t, services["likewise-eu-1"].Environment["LIKEWISE_TRUSTED_PROXIES"])
 	})
 	t.Run("ports are published on loopback only", func(t *testing.T) {
 		publishers := map[string]string{}

@@ -33,7 +33,7 @@ func TestDashboardUsesExistingMetrics(t *testing.T) {
 
 func TestPrometheusConfigurationIsValid(t *testing.T) {
 	t.Parallel()
-	run(t, nil, "promtool", "check", "config", "--syntax-only", "../compose/prometheus.yaml")
+	run(t, nil, "promtool", "check", "config", "--syntax-only", "../compose/cockroachdb/prometheus.yaml")
 
 	// Debian builds promtool without Kubernetes discovery, so the test removes that section.
 	config := decode[map[string][]map[string]any](t, readFile(t, "../k8s/monitoring/scrape.yaml"))[0]

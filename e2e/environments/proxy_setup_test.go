@@ -80,7 +80,7 @@ func startComposeHAProxy(t *testing.T, nodes ...string) *reverseProxy {
 		pairs = append(pairs, fmt.Sprint("bind :", 8081+i), "bind "+freeAddress(t),
 			"likewise-"+region+"-1:8080", nodes[i], "likewise-"+region+"-2:8080", nodes[i])
 	}
-	p.install(t, "compose/haproxy.cfg", pairs)
+	p.install(t, "compose/cockroachdb/haproxy.cfg", pairs)
 	p.run(t, "haproxy", "-f", "haproxy.cfg")
 	return p
 }

@@ -1,0 +1,99 @@
+//go:build environments
+
+package check
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/loopback"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+)
+
+// loadDefaultCompose runs prepare beside a copy of the default Compose file, adds settings to .env, and returns the services.
+func loadDefaultCompose(t *testing.T, settings string) map[string]composeService {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("../compose")))
+	prepare, env := filepath.Join(dir, "prepare"), filepath.Join(dir, ".env")
+	require.NoError(t, os.RemoveAll(env)) // a developer's own file
+	run(t, nil, prepare)
+	require.Equal(t, "600\n", string(run(t, nil, "stat", "--format=%a", env)))
+	require.NoError(t, os.WriteFile(env, append(readFile(t, env), settings...), 0o600))
+	run(t, nil, prepare) // must keep the settings
+	return decode[composeProject](t, run(t, nil, "docker-compose", "--project-directory", dir, "config"))[0].Services
+}
+
+// startComposePostgres starts a server with the password and database that the postgres image would set up, and returns its address.
+// The test server's superuser is also named likewise.
+func startComposePostgres(t *testing.T, env map[string]string) string {
+	t.Helper()
+	server, err := postgres.Start(t.Context(), postgres.Options{BinDir: os.Getenv("LIKEWISE_POSTGRES_18_BIN"), Durability: postgres.Volatile})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
+	require.NoError(t, server.CreateDatabase(t.Context(), env["POSTGRES_DB"]))
+	require.NoError(t, server.Exec(t.Context(), "postgres", fmt.Sprintf("ALTER USER %s PASSWORD '%s'", env["POSTGRES_USER"], env["POSTGRES_PASSWORD"])))
+	u, err := url.Parse(server.URL("postgres"))
+	require.NoError(t, err)
+	return u.Host
+}
+
+// R48: the default file's node runs as a process, with the test's addresses in place of the containers' addresses.
+func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
+	t.Parallel()
+	services := loadDefaultCompose(t, "SUBNET=127.0.0.0/8\nLIKEWISE_VISITORS=true\nLIKEWISE_LIMIT_VISITORS=1\n")
+	node, database := services["likewise"], services["postgres"]
+	require.Equal(t, "127.0.0.1", node.Ports[0].HostIP)
+	require.Empty(t, database.Ports)
+	require.Equal(t, "volume", database.Volumes[0].Type)
+
+	addr, err := loopback.FreeAddr(t.Context(), loopback.Host())
+	require.NoError(t, err)
+	ops, err := loopback.FreeAddr(t.Context(), loopback.Host())
+	require.NoError(t, err)
+	addresses := strings.NewReplacer("postgres:5432", startComposePostgres(t, database.Environment), "0.0.0.0:8080", addr, "127.0.0.1:8080", addr)
+	env := []string{"PATH=" + filepath.Dir(testcluster.Binary(t)) + ":" + os.Getenv("PATH"), "LIKEWISE_ADDR=" + ops, "LIKEWISE_OPS_LISTEN=" + ops}
+	for name, value := range node.Environment {
+		env = append(env, name+"="+addresses.Replace(value))
+	}
+	shell := func(script string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), "bash", "-ec", addresses.Replace(script))
+		cmd.Env = env
+		output, err := cmd.CombinedOutput()
+		return string(output), err
+	}
+
+	log, err := os.Create(filepath.Join(t.TempDir(), "node.log"))
+	require.NoError(t, err)
+	defer log.Close()
+	serving, err := process.Start(process.Spec{Path: testcluster.Binary(t), Args: node.Command, Env: env, Output: log})
+	require.NoError(t, err)
+	defer serving.Kill()
+	wait.Until(t, "the health check passes", func() bool {
+		require.True(t, serving.Running(), process.Tail(log.Name()))
+		_, err := shell(strings.Join(node.Healthcheck.Test[1:], " "))
+		return err == nil
+	})
+
+	guide := regexp.MustCompile("(?s)```sh\n(TOKEN=.*?)```").FindSubmatch(readFile(t, "../docs/compose.md"))[1]
+	output, err := shell(strings.ReplaceAll(string(guide), "docker compose exec -T likewise ", ""))
+	require.NoError(t, err, output)
+	require.Regexp(t, `"likes": ?"1"`, output)
+
+	output, err = shell(`for client in 192.0.2.1 198.51.100.1 192.0.2.1; do
+		curl -s -o /dev/null -w '%{http_code} ' -X POST -H "X-Forwarded-For: $client" http://127.0.0.1:8080/v1/visitors; done`)
+	require.NoError(t, err, output)
+	require.Equal(t, "200 200 429 ", output, "each client behind the proxy has its own limit")
+}
