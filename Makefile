@@ -33,6 +33,9 @@ files  = grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regi
 tagged = $(sort $(dir $(shell $(files))))
 only   = -run "^($$($(files) | xargs grep -hoE '^func Test\w+' | cut -c 6- | paste -sd '|' -))$$"
 
+# The second pass of the linter checks only these packages, because the tag unguarded changes no other package's files.
+UNGUARDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*.go' '^//go:build (.* )?unguarded\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e)))
+
 # This filter fails if a -run pattern selects no test.
 REQUIRE_TESTS := { none=0; while IFS= read -r line; do echo "$$line"; [[ $$line != *"no tests to run"* ]] || none=1; done; exit $$none; }
 
@@ -66,7 +69,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 	LIKEWISE_TEST_DATABASE=emulated go test -count=1 -p 4 $(JOB_PACKAGES)
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \
 		LIKEWISE_POSTGRES_BIN=$$programs go test -count=1 ./storage/sqlstore ./storage/erasure; done'
-	go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./e2e/check
+	$(if $(SHORT),,go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./e2e/check)
 	go -C proto/tools test ./...
 
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)
@@ -76,7 +79,7 @@ test-faults: build ## Run tier 3, with faults; needs Linux and network namespace
 
 test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
-	@go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
+	@go test -count=1 -p 3 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
 test-release: build ## Build a release in bin/release, and test its archives, packages and image; needs Linux and root
 	@$(INSTALL_DATABASE)
@@ -118,7 +121,7 @@ lint: ## Check the code, the protocol, and that generated files are current
 	go -C proto/tools tool validate ../openapi/openapi.yaml
 	go -C proto/tools tool validate ../openapi/openapi.json
 	$(LINT) run --build-tags environments,faults,soak,release
-	$(LINT) run --build-tags environments,faults,soak,release,unguarded
+	$(LINT) run --build-tags environments,faults,soak,release,unguarded $(UNGUARDED_PACKAGES)
 	cd proto/tools && $(LINT) run
 	cd e2e/compare && $(LINT) run
 	GOOS=darwin go build ./storage/sqldb

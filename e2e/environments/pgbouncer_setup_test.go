@@ -47,12 +47,15 @@ const otherSessions = " FROM pg_stat_activity WHERE datname = current_database()
 type poolMode struct{ name, ignoredParameters string }
 
 // inEachPoolMode runs a test four times: with PgBouncer in session and in transaction mode,
-// and with PgBouncer either refusing or ignoring the node's start-up parameters.
+// and with PgBouncer either refusing or ignoring the node's start-up parameters. With -short, it runs each mode once.
 func inEachPoolMode(t *testing.T, test func(*testing.T, poolMode)) {
 	t.Helper()
 	t.Parallel()
 	for _, mode := range []string{"session", "transaction"} {
 		for name, ignored := range map[string]string{"refused": "", "ignored": nodeParameters} {
+			if testing.Short() && (mode == "session") != (name == "refused") {
+				continue
+			}
 			t.Run(mode+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				test(t, poolMode{mode, ignored})
