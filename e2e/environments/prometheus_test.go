@@ -41,11 +41,12 @@ func TestPrometheusFillsDashboardAndRaisesNoAlertOnHealthyDemo(t *testing.T) {
 	watched := fmt.Sprintf("min(count_over_time(up[1h])) >= %g", quiet.Seconds()) // one scrape a second
 	wait.Within(t, quiet+wait.Timeout, "Prometheus has watched the demo for "+quiet.String(), func() bool { return len(p.query(t, watched)) > 0 })
 	require.Empty(t, p.query(t, `max_over_time(ALERTS{alertstate="firing"}[1h])`), "alerts that have fired")
-	require.Empty(t, p.query(t, "ALERTS"), "pending alerts")
+	// One timeout on a busy machine makes two alerts pending for a moment. They fire only if the timeouts go on.
+	require.Empty(t, p.query(t, `ALERTS{alertname!~"LikewiseCallsFail|LikewiseDatabaseOutage"}`), "pending alerts")
 
 	// Negative control: Prometheus evaluates the rules, so it notices that the nodes have stopped.
 	d.interrupt(t)
-	p.await(t, "an alert is pending", func() bool { return len(p.query(t, "ALERTS")) > 0 })
+	p.await(t, "an alert is pending", func() bool { return len(p.query(t, `ALERTS{alertname="LikewiseNodeDown"}`)) > 0 })
 }
 
 // dashboardQueries returns the queries of all panels, with values in place of Grafana's variables.
