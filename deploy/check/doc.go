@@ -2,8 +2,10 @@
 // manifests, the Compose project, the alerts and the dashboard. It also lints the
 // GitHub workflows.
 //
-// The tests start no container. They need kubectl, kubectl-convert, docker-compose,
+// The tests start no container. They need kubectl, docker-compose,
 // promtool, actionlint and openssl. The script with-programs installs missing ones:
 //
-//	e2e/environments/with-programs go test -tags environments ./deploy/check
+//	e2e/environments/with-programs go test -tags environments -short ./deploy/check
+//
+// Without -short they also need etcd and kube-apiserver, which "make test-environments" installs.
 package check

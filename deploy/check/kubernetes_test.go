@@ -5,19 +5,23 @@ package check
 import (
 	"fmt"
 	"maps"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
 )
 
-// eachTarget runs a subtest for each set of Kubernetes manifests that an operator applies: the set of each region, and
-// the set in the folder k8s/prepare.
+// eachTarget runs a subtest for each folder of ../k8s that an operator applies, and that has pods.
 func eachTarget(t *testing.T, test func(*testing.T, manifests)) {
 	t.Helper()
-	for _, folder := range append(regionFolders(t), "prepare") {
+	for _, folder := range append(overlays(t), "prepare") {
 		t.Run(folder, func(t *testing.T) {
 			m := manifests(decode[resource](t, kustomize(t, folder)))
 			require.NotEmpty(t, m.pods())
@@ -26,53 +30,13 @@ func eachTarget(t *testing.T, test func(*testing.T, manifests)) {
 	}
 }
 
-// kubectl-convert decodes resources into the API types of Kubernetes, and drops unknown fields.
-// A misspelled field is therefore missing from its output.
-func TestKubernetesManifestsHaveOnlyKnownFields(t *testing.T) {
-	t.Parallel()
-	for _, folder := range append(regionFolders(t), "prepare", "issuer", "monitoring") {
-		builtIn := slices.DeleteFunc(decode[map[string]any](t, kustomize(t, folder)), func(r map[string]any) bool {
-			return strings.Contains(fmt.Sprint(r["apiVersion"]), ".") // a custom resource, such as cert-manager.io/v1
-		})
-		if len(builtIn) == 0 {
-			continue
-		}
-		list := toJSON(t, map[string]any{"apiVersion": "v1", "kind": "List", "items": builtIn})
-		converted := run(t, list, "kubectl-convert", "--local", "--filename", "-")
-		requireFieldsKept(t, folder, decode[any](t, list)[0], decode[any](t, converted)[0])
-	}
-}
-
-// requireFieldsKept compares two JSON values. Every field in the parameter [before] must also exist in the parameter
-// [after].
-func requireFieldsKept(t *testing.T, path string, before, after any) {
-	t.Helper()
-	require.NotNil(t, after, "Kubernetes does not know the field %s", path)
-	switch before := before.(type) {
-	case map[string]any:
-		object, _ := after.(map[string]any)
-		for name, value := range before {
-			requireFieldsKept(t, path+"."+name, value, object[name])
-		}
-	case []any:
-		array, _ := after.([]any)
-		require.Len(t, array, len(before), path)
-		for i, value := range before {
-			requireFieldsKept(t, fmt.Sprintf("%s[%d]", path, i), value, array[i])
-		}
-	}
-}
-
-func TestKubernetesPodsHaveLeastPrivilege(t *testing.T) {
+// The API server checks the Pod Security Standard "restricted". That standard does not include these two settings.
+func TestKubernetesPodsHaveNoTokenAndLimitedMemory(t *testing.T) {
 	t.Parallel()
 	eachTarget(t, func(t *testing.T, m manifests) {
 		for name, pod := range m.pods() {
 			require.Equal(t, new(false), pod.Spec.AutomountServiceAccountToken, name)
-			require.True(t, pod.Spec.SecurityContext.RunAsNonRoot, name)
-			require.Equal(t, "RuntimeDefault", pod.Spec.SecurityContext.SeccompProfile.Type, name)
 			for _, c := range pod.Spec.Containers {
-				require.Equal(t, new(false), c.SecurityContext.AllowPrivilegeEscalation, name)
-				require.Equal(t, []string{"ALL"}, c.SecurityContext.Capabilities.Drop, name)
 				require.NotEmpty(t, c.Resources.Limits.Memory, name)
 			}
 		}
@@ -107,17 +71,83 @@ func TestKubernetesEnvironmentVariablesMatchLikewiseFlags(t *testing.T) {
 				checked++
 			}
 		}
-		require.Equal(t, 1, checked)
+		require.Positive(t, checked)
 	})
+}
+
+// R48: the Job and three pods run as processes, with loopback addresses in place of the pods' addresses.
+func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
+	t.Parallel()
+	m := manifests(decode[resource](t, kustomize(t, "postgres")))
+	binary, database := testcluster.Binary(t), storagetest.EmptyURL(t)
+	// envArgs returns the arguments for the program env, which lets a later variable replace an earlier variable.
+	envArgs := func(pod string, replaced map[string]string) (args []string) {
+		c := m.pods()[pod].Spec.Containers[0]
+		for name, value := range m.environment(t, c) {
+			args = append(args, name+"="+value)
+		}
+		for name, value := range replaced {
+			args = append(args, "LIKEWISE_"+name+"="+value)
+		}
+		return slices.Concat(args, []string{"LIKEWISE_DATABASE_URL=" + database, binary}, c.Args)
+	}
+	run(t, nil, "env", envArgs("likewise-migrate", nil)...)
+
+	secrets, seed := filepath.Join(runPrepare(t), "secrets"), freeAddr(t)
+	var nodes []string
+	for i, gossip := range []string{seed, freeAddr(t), freeAddr(t)} {
+		api, peer := freeAddr(t), freeAddr(t)
+		requireRunning := start(t, "env", envArgs("likewise", map[string]string{
+			"NAME": fmt.Sprint("eu-", i), "LISTEN": api, "OPS_LISTEN": freeAddr(t), "JOIN": seed,
+			"GOSSIP_LISTEN": gossip, "GOSSIP_ADVERTISE": gossip, "PEER_LISTEN": peer, "PEER_ADVERTISE": peer,
+			"PEER_CA": secrets + "/ca.pem", "PEER_CERT": secrets + "/node.pem", "PEER_KEY": secrets + "/node.key",
+		})...)
+		wait.Until(t, "the node is healthy", func() bool {
+			requireRunning()
+			return exec.CommandContext(t.Context(), "env", "LIKEWISE_LISTEN="+api, binary, "healthcheck").Run() == nil
+		})
+		nodes = append(nodes, api)
+	}
+	call := func(args ...string) string {
+		return string(run(t, nil, "env", append([]string{"LIKEWISE_JWT_SECRET=" + sampleKey, binary}, args...)...))
+	}
+	call("set", "cat", "like", "--user", "alice", "--addr", nodes[2])
+	require.Contains(t, call("get", "cat", "--user", "alice", "--json", "--addr", nodes[0]), `"LIKE"`)
+}
+
+// Only the API's port is open to every source, and the policies name each port of the nodes.
+func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
+	t.Parallel()
+	for _, folder := range overlays(t) {
+		m := manifests(decode[resource](t, kustomize(t, folder)))
+		nodes, isPublic := m.pods()["likewise"], map[int]bool{}
+		for _, r := range m {
+			for _, rule := range r.Spec.Ingress {
+				require.Equal(t, []*pod{nodes}, selectPods(m, r.Spec.PodSelector), folder)
+				require.NotEmpty(t, rule.Ports, "%s: a rule without ports opens all ports", folder)
+				for _, port := range rule.Ports {
+					isPublic[port.Port] = isPublic[port.Port] || len(rule.From) == 0
+				}
+			}
+		}
+		want := map[int]bool{}
+		for _, port := range nodes.Spec.Containers[0].Ports {
+			want[port.ContainerPort] = port.Name == "http"
+		}
+		require.Equal(t, want, isPublic, folder)
+	}
 }
 
 // Each Service, PodDisruptionBudget and PodMonitor selects the pods of one StatefulSet,
 // and names only ports of these pods.
 func TestKubernetesSelectorsMatchPods(t *testing.T) {
 	t.Parallel()
-	monitors := decode[resource](t, kustomize(t, "monitoring"))
-	for _, folder := range regionFolders(t) {
-		m := manifests(slices.Concat(decode[resource](t, kustomize(t, folder)), monitors))
+	for _, folder := range overlays(t) {
+		text := slices.Concat(kustomize(t, folder), []byte("---\n"), kustomize(t, "monitoring"))
+		if folder != "postgres" {
+			text = slices.Concat(text, []byte("---\n"), kustomize(t, "monitoring/cockroachdb"))
+		}
+		m := manifests(decode[resource](t, text))
 		for _, r := range m {
 			if r.Spec.Selector == nil {
 				continue
@@ -125,13 +155,16 @@ func TestKubernetesSelectorsMatchPods(t *testing.T) {
 			name := folder + ": " + r.Kind + " " + r.Metadata.Name
 			selected := selectPods(m, r.Spec.Selector)
 			require.Len(t, selected, 1, name)
-			ports := selected[0].Spec.Containers[0].Ports
+			var ports []string
+			for _, port := range selected[0].Spec.Containers[0].Ports {
+				ports = append(ports, port.Name)
+			}
 			for _, port := range r.Spec.Ports {
-				require.Contains(t, ports, reference{Name: port.TargetPort}, name)
+				require.Contains(t, ports, port.TargetPort, name)
 				require.NotEqual(t, "ops", port.TargetPort, "%s exposes metrics and profiles, which need no token", name)
 			}
 			for _, endpoint := range r.Spec.PodMetricsEndpoints {
-				require.Contains(t, ports, reference{Name: endpoint.Port}, name)
+				require.Contains(t, ports, endpoint.Port, name)
 			}
 		}
 	}

@@ -3,6 +3,7 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
+
+const sampleKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=" // 32 bytes, as a gossip key has
 
 // resource holds the fields that the tests read, for all kinds of Kubernetes resources.
 type resource struct {
@@ -22,6 +25,11 @@ type resource struct {
 		Ports               []struct{ TargetPort string } // Service
 		PodMetricsEndpoints []struct{ Port string }       // PodMonitor
 		SecretName          string                        // Certificate
+		PodSelector         map[string]any                // NetworkPolicy
+		Ingress             []struct {                    // NetworkPolicy
+			From  []any
+			Ports []struct{ Port int }
+		}
 	}
 }
 
@@ -34,12 +42,8 @@ type pod struct {
 	Metadata metadata
 	Spec     struct {
 		AutomountServiceAccountToken, EnableServiceLinks *bool
-		SecurityContext                                  struct {
-			RunAsNonRoot   bool
-			SeccompProfile struct{ Type string }
-		}
-		Containers []container
-		Volumes    []struct {
+		Containers                                       []container
+		Volumes                                          []struct {
 			Secret    struct{ SecretName string }
 			ConfigMap reference
 		}
@@ -47,10 +51,13 @@ type pod struct {
 }
 
 type container struct {
-	Image   string
-	Args    []string
-	Ports   []reference
-	EnvFrom []struct{ ConfigMapRef reference }
+	Image string
+	Args  []string
+	Ports []struct {
+		Name          string
+		ContainerPort int
+	}
+	EnvFrom []struct{ ConfigMapRef, SecretRef reference }
 	Env     []struct {
 		Name, Value string
 		ValueFrom   struct {
@@ -58,11 +65,7 @@ type container struct {
 			SecretKeyRef, ConfigMapKeyRef reference
 		}
 	}
-	Resources       struct{ Limits struct{ Memory string } }
-	SecurityContext struct {
-		AllowPrivilegeEscalation *bool
-		Capabilities             struct{ Drop []string }
-	}
+	Resources struct{ Limits struct{ Memory string } }
 }
 
 type reference struct{ Name, Key string }
@@ -76,8 +79,8 @@ func kustomize(t *testing.T, folder string) []byte {
 	return run(t, nil, "kubectl", "kustomize", filepath.Join("../k8s", folder))
 }
 
-// regionFolders returns the folder of each region, relative to ../k8s.
-func regionFolders(t *testing.T) []string {
+// overlays returns the folders that deploy a region, relative to ../k8s.
+func overlays(t *testing.T) []string {
 	t.Helper()
 	folders, err := filepath.Glob("../k8s/regions/*")
 	require.NoError(t, err)
@@ -85,7 +88,7 @@ func regionFolders(t *testing.T) []string {
 	for i := range folders {
 		folders[i] = strings.TrimPrefix(folders[i], "../k8s/")
 	}
-	return folders
+	return append(folders, "postgres")
 }
 
 // pods returns the pod templates by the name of their StatefulSet or Job.
@@ -112,9 +115,9 @@ func (m manifests) configMap(t *testing.T, name string) map[string]string {
 }
 
 // secrets returns the names of the secrets that pods may use: the secret of each
-// Certificate, and the two that the operator creates. The CA's key is not among them.
+// Certificate, and the three that the operator creates. The CAs' keys are not among them.
 func (m manifests) secrets() []string {
-	names := []string{"likewise-gossip", "cockroachdb-license"}
+	names := []string{"likewise", "likewise-database", "cockroachdb-license"}
 	for _, r := range m {
 		if r.Kind == "Certificate" {
 			names = append(names, r.Spec.SecretName)
@@ -130,7 +133,15 @@ func (m manifests) environment(t *testing.T, c container) map[string]string {
 	fields := map[string]string{"metadata.name": "likewise-0", "metadata.namespace": "likewise-eu", "status.podIP": "10.1.2.3"}
 	env := map[string]string{}
 	for _, from := range c.EnvFrom {
-		maps.Copy(env, m.configMap(t, from.ConfigMapRef.Name))
+		switch from.SecretRef.Name {
+		case "":
+			maps.Copy(env, m.configMap(t, from.ConfigMapRef.Name))
+		case "likewise":
+			env["LIKEWISE_DATABASE_URL"] = cmp.Or(env["LIKEWISE_DATABASE_URL"], "postgres://likewise@db/likewise")
+			if c.Args[0] == "serve" { // migrate ignores these variables
+				env["LIKEWISE_JWT_SECRET"], env["LIKEWISE_GOSSIP_KEY"] = sampleKey, sampleKey
+			}
+		}
 	}
 	for _, variable := range c.Env {
 		value := variable.Value
@@ -141,7 +152,7 @@ func (m manifests) environment(t *testing.T, c container) map[string]string {
 			value = m.configMap(t, from.ConfigMapKeyRef.Name)[from.ConfigMapKeyRef.Key]
 		case from.SecretKeyRef.Name != "":
 			require.Contains(t, m.secrets(), from.SecretKeyRef.Name)
-			value = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=" // 32 bytes, as a gossip key has
+			value = sampleKey
 		}
 		for name, earlier := range env {
 			value = strings.ReplaceAll(value, "$("+name+")", earlier)

@@ -1,8 +1,11 @@
-# One region: three CockroachDB nodes and three Likewise nodes. Do not apply this base
-# directly. Apply an overlay in ../regions.
+# The three Likewise nodes of one region, without a database. Do not apply this base directly.
+# Apply ../postgres, or an overlay in ../regions.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources:
-  - certificates.yaml
-  - cockroachdb
-  - likewise
+resources: [service.yaml, statefulset.yaml, budget.yaml, certificate.yaml, networkpolicy.yaml]
+labels:
+  - pairs: {app.kubernetes.io/name: likewise}
+    includeSelectors: true
+configMapGenerator:
+  - name: likewise
+    envs: [likewise.env]

@@ -1,4 +1,4 @@
-# Settings that all regions share: a label, and the images to run.
+# Settings that all overlays share: a label, and the images to run.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 labels:

@@ -2,6 +2,6 @@
 # region. Without the operator, use scrape.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [podmonitors.yaml]
+resources: [podmonitor.yaml]
 labels:
   - pairs: {app.kubernetes.io/part-of: likewise}

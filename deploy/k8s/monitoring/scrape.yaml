@@ -14,11 +14,12 @@ scrape_configs:
       - {source_labels: [__meta_kubernetes_namespace], regex: likewise-(.+), target_label: region}
       - {source_labels: [__meta_kubernetes_pod_name], target_label: instance}
 
+  # Remove this job on PostgreSQL.
   - job_name: cockroachdb
     scheme: https
     metrics_path: /_status/vars
     tls_config:
-      ca_file: /etc/prometheus/likewise-ca.pem # tls.crt of the secret likewise-ca
+      ca_file: /etc/prometheus/cockroachdb-ca.pem # tls.crt of the secret cockroachdb-ca
       server_name: cockroachdb-public # Prometheus connects by IP address, which the certificate does not list
     kubernetes_sd_configs:
       - {role: pod, namespaces: {names: [likewise-eu, likewise-us, likewise-ap]}}

@@ -7,7 +7,7 @@ metadata:
 spec:
   secretName: cockroachdb-root
   commonName: root
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h

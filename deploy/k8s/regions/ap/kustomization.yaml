@@ -1,9 +1,9 @@
-# The region ap. It has its own namespace, so regions can share a Kubernetes cluster.
+# The region ap on CockroachDB. It has its own namespace, so regions can share a Kubernetes cluster.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: likewise-ap
 resources: [namespace.yaml, ../../base]
+components: [../../multiregion, ../../cockroachdb, ../../common]
 configMapGenerator:
   - {name: likewise, behavior: merge, literals: [LIKEWISE_REGION=ap]}
-  - {name: cockroachdb, behavior: merge, literals: [REGION=ap]}
-components: [../../common]
+  - {name: cockroachdb-region, literals: [REGION=ap]}

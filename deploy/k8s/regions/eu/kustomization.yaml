@@ -1,9 +1,9 @@
-# The region eu. It has its own namespace, so regions can share a Kubernetes cluster.
+# The region eu on CockroachDB. It has its own namespace, so regions can share a Kubernetes cluster.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: likewise-eu
 resources: [namespace.yaml, ../../base]
+components: [../../multiregion, ../../cockroachdb, ../../common]
 configMapGenerator:
   - {name: likewise, behavior: merge, literals: [LIKEWISE_REGION=eu]}
-  - {name: cockroachdb, behavior: merge, literals: [REGION=eu]}
-components: [../../common]
+  - {name: cockroachdb-region, literals: [REGION=eu]}

@@ -2,8 +2,5 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [service.yaml, statefulset.yaml, budget.yaml]
 labels:
-  - pairs: {app.kubernetes.io/name: likewise}
+  - pairs: {app.kubernetes.io/name: cockroachdb}
     includeSelectors: true
-configMapGenerator:
-  - name: likewise
-    envs: [likewise.env]

@@ -1,20 +1,11 @@
-# cert-manager issues these certificates through ../issuer. All regions share one CA.
+# The database has its own CA, so a database certificate cannot make its holder a peer of Likewise's nodes.
 # Likewise reloads a renewed certificate. CockroachDB needs SIGHUP: see ../../docs/tls.md.
-
-# Likewise nodes use this certificate as client and as server when they call each other.
 apiVersion: cert-manager.io/v1
-kind: Certificate
+kind: Issuer
 metadata:
-  name: likewise-peer
+  name: cockroachdb-ca
 spec:
-  secretName: likewise-peer
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
-  commonName: likewise
-  dnsNames: [peer.likewise.internal]
-  usages: [digital signature, client auth, server auth]
-  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
-  duration: 2160h
-  renewBefore: 720h
+  ca: {secretName: cockroachdb-ca}
 ---
 # CockroachDB nodes present this certificate to clients and to each other.
 # CockroachDB requires the common name "node".
@@ -24,7 +15,7 @@ metadata:
   name: cockroachdb-node
 spec:
   secretName: cockroachdb-node
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   commonName: node
   dnsNames:
     - localhost
@@ -48,7 +39,7 @@ metadata:
 spec:
   secretName: likewise-write
   commonName: likewise_write
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h
@@ -61,7 +52,7 @@ metadata:
 spec:
   secretName: likewise-read
   commonName: likewise_read
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h
@@ -74,7 +65,7 @@ metadata:
 spec:
   secretName: likewise-counts-reader
   commonName: likewise_counts_reader
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h
@@ -87,7 +78,7 @@ metadata:
 spec:
   secretName: likewise-sweep
   commonName: likewise_sweep
-  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h

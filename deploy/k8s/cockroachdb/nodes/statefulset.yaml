@@ -45,7 +45,7 @@ spec:
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: REGION
-              valueFrom: {configMapKeyRef: {name: cockroachdb, key: REGION}}
+              valueFrom: {configMapKeyRef: {name: cockroachdb-region, key: REGION}} # from the region's overlay
             # CockroachDB rejects a key that the group can read. Only this pod's processes are in the group.
             - {name: COCKROACH_SKIP_KEY_PERMISSION_CHECK, value: "true"}
           ports:

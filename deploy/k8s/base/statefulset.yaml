@@ -35,6 +35,7 @@ spec:
           args: [serve]
           envFrom:
             - configMapRef: {name: likewise}
+            - secretRef: {name: likewise}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -46,8 +47,6 @@ spec:
             - {name: LIKEWISE_NAME, value: $(LIKEWISE_REGION)-$(POD_NAME)}
             - {name: LIKEWISE_GOSSIP_ADVERTISE, value: $(POD_IP)}
             - {name: LIKEWISE_PEER_ADVERTISE, value: "$(POD_NAME).likewise-peers.$(POD_NAMESPACE).svc.cluster.local:7947"}
-            - name: LIKEWISE_GOSSIP_KEY
-              valueFrom: {secretKeyRef: {name: likewise-gossip, key: key}}
           ports:
             - {name: http, containerPort: 8080}
             - {name: ops, containerPort: 8180} # no Service exposes this port: metrics and profiles need no token
@@ -78,18 +77,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: peer, mountPath: /certs/peer, readOnly: true}
-            - {name: write, mountPath: /certs/write, readOnly: true}
-            - {name: read, mountPath: /certs/read, readOnly: true}
-            - {name: counts-reader, mountPath: /certs/counts-reader, readOnly: true}
-            - {name: sweep, mountPath: /certs/sweep, readOnly: true}
+            - {name: database, mountPath: /certs/database, readOnly: true}
       volumes:
         - name: peer
           secret: {secretName: likewise-peer, defaultMode: 0440}
-        - name: write
-          secret: {secretName: likewise-write, defaultMode: 0440}
-        - name: read
-          secret: {secretName: likewise-read, defaultMode: 0440}
-        - name: counts-reader
-          secret: {secretName: likewise-counts-reader, defaultMode: 0440}
-        - name: sweep
-          secret: {secretName: likewise-sweep, defaultMode: 0440}
+        # Files that the database's URL names, such as the certificate of a private CA.
+        - name: database
+          secret: {secretName: likewise-database, optional: true, defaultMode: 0440}

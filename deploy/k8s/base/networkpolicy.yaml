@@ -1,0 +1,25 @@
+# The cluster's network plugin must enforce NetworkPolicies. Otherwise this file has no effect.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: likewise
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: likewise}}
+  policyTypes: [Ingress]
+  ingress:
+    # The API is open to every client.
+    - ports:
+        - {port: 8080}
+    # The operators' port serves metrics and profiles without a token.
+    - from:
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}} # the namespace of your Prometheus
+        - podSelector: {matchLabels: {likewise-operator: "true"}} # such as a pod that runs "likewise relay"
+      ports:
+        - {port: 8180}
+    # Only the nodes gossip and forward calls.
+    - from:
+        - podSelector: {matchLabels: {app.kubernetes.io/name: likewise}}
+      ports:
+        - {port: 7946}
+        - {port: 7946, protocol: UDP}
+        - {port: 7947}
