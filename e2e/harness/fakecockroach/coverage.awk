@@ -1,4 +1,4 @@
-# Reads a coverage profile. Prints the coverage and the uncovered blocks of each file of
+# Reads coverage profiles. Prints the coverage and the uncovered blocks of each file of
 # the CockroachDB dialect. Fails unless classify.go and cockroach.go are fully
 # covered. Blocks that run only in negative controls are not counted, because the
 # shipped binary does not contain them.
@@ -6,7 +6,7 @@ BEGIN {
 	all["classify.go"]; all["cockroach.go"]
 	shown["placement.go"]; shown["staleread.go"]
 }
-NR > 1 {
+FNR > 1 {
 	split($1, at, ":")
 	file = at[1]; sub(/.*\//, "", file)
 	if (!(file in all) && !(file in shown)) next
