@@ -40,6 +40,16 @@ nfpms:
       - {src: bin/prepared/completions/likewise.bash, dst: /usr/share/bash-completion/completions/likewise}
       - {src: bin/prepared/completions/likewise.zsh, dst: /usr/share/zsh/vendor-completions/_likewise}
       - {src: bin/prepared/completions/likewise.fish, dst: /usr/share/fish/vendor_completions.d/likewise.fish}
+      - {src: deploy/debian/likewise.service, dst: /usr/lib/systemd/system/likewise.service, file_info: {mode: 0644}}
+      - {src: deploy/debian/likewise.env, dst: /usr/share/likewise/likewise.env, file_info: {mode: 0644}}
+      - {src: deploy/debian/install-certificate, dst: /usr/share/likewise/install-certificate, file_info: {mode: 0755}}
+      - {src: deploy/debian/likewise-admin, dst: /usr/sbin/likewise-admin, file_info: {mode: 0755}}
+    dependencies: [adduser, ca-certificates]
+    suggests: [postgresql]
+    scripts:
+      postinstall: deploy/debian/postinst
+      preremove: deploy/debian/prerm
+      postremove: deploy/debian/postrm
 
 checksum:
   name_template: checksums.txt
