@@ -22,7 +22,7 @@ import (
 // commandLines returns the arguments of each likewise command in a shell script.
 func commandLines(script string) (lines [][]string) {
 	command := regexp.MustCompile(`(?m)(?:^|[ (]|bin/)likewise ([a-z-][^#|&>)\[\n]*)`)
-	notArguments := regexp.MustCompile(`\\\n|\d>|(createdb|exec) likewise`)
+	notArguments := regexp.MustCompile(`\\\n|\d>|(createdb|exec|exec -T) likewise`)
 	script = strings.NewReplacer(`"$ADMIN_URL"`, "postgres://localhost/x", `"$FROM"`, "1h", `"`, "", "'", "").Replace(script)
 	script = notArguments.ReplaceAllStringFunc(script, func(match string) string {
 		if match == "\\\n" {
