@@ -5,9 +5,9 @@ package release
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,7 +52,7 @@ func TestImageServesALikeAsUnprivilegedUser(t *testing.T) {
 	defer node.Kill()
 	wait.Until(t, "the node is ready", func() bool {
 		require.True(t, node.Running(), "the node has exited: %v", node.Err())
-		return strings.HasSuffix(bash(t, "buildah run node -- likewise healthcheck; echo $?"), "0")
+		return exec.CommandContext(t.Context(), "buildah", "run", "node", "--", "likewise", "healthcheck").Run() == nil
 	})
 
 	bash(t, "pgrep --uid 65532 --full --exact 'likewise serve'")
