@@ -17,7 +17,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R47, R57. It is not parallel, because roles belong to the whole server.
+// R47, R57
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	noDemo(t)
 	f := newFixtures(t)
@@ -31,9 +31,11 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, cli.StatusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole} {
+	prefix := schema.RolePrefix(admin.Config().Database, "like")
+	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole} {
+		name := prefix + role
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
-		as[name] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
+		as[role] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
 			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
 			require.NoError(t, err)
@@ -43,7 +45,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireLike(t, n, "cat")
 	requireOutput(t, cli.StatusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
-	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
+	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
 	requireOutput(t, cli.StatusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
 	requireOutput(t, cli.StatusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, cli.StatusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")

@@ -38,10 +38,10 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 		storagetest.Exec(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
 		return withUser(t, admin, role)
 	}
-	writer := as("likewise_write")
+	writer := as("likewise_likes__own_write")
 	n := startNode(t, cluster.Config{
 		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
-		Args: []string{"--sweep-url", as("likewise_sweep"), "--read-url", as("likewise_read")},
+		Args: []string{"--sweep-url", as("likewise_likes__own_sweep"), "--read-url", as("likewise_likes__own_read")},
 	})
 	runScript := func(script string) string {
 		writeFile(t, dir, "nodes.log", n.log(t))

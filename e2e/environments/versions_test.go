@@ -27,7 +27,7 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			require.Regexp(t, "^"+major+`\.`, conn.PgConn().ParameterStatus("server_version"))
 
 			run(t, testcluster.Binary(t), "migrate", "--database-url", primaryURL, "--regions", "eu", "--roles")
-			storagetest.Exec(t, conn, "CREATE USER reader PASSWORD 'reader' IN ROLE likewise_read")
+			storagetest.Exec(t, conn, "CREATE USER reader PASSWORD 'reader' IN ROLE likewise_likes_read")
 			standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 			require.NoError(t, err)
 			n := startNode(t, cluster.Config{

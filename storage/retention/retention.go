@@ -189,7 +189,7 @@ func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err erro
 		return err == nil, err
 	}
 	if !s.refused {
-		s.cfg.Log.Warn(`old rows are not deleted: run "likewise migrate --roles", and set --sweep-url to the role likewise_sweep`, zap.Error(err))
+		s.cfg.Log.Warn(`old rows are not deleted: run "likewise migrate --roles", and set --sweep-url to the sweep role`, zap.Error(err))
 	}
 	s.refused = true
 	return false, nil

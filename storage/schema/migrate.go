@@ -25,8 +25,8 @@ type Spec struct {
 	// Survive is the failure that a CockroachDB database must survive. The default is the loss of a
 	// region if the database has three or more regions or already has that goal, else the loss of a zone.
 	Survive Survival
-	// Roles also creates the roles likewise_write, likewise_read, likewise_counts_reader,
-	// likewise_sweep and likewise_site. Each role gets only the rights that it needs.
+	// Roles also creates the login roles, whose names begin with [RolePrefix].
+	// Each role gets only the rights that it needs.
 	Roles bool
 }
 

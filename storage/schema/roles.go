@@ -2,8 +2,10 @@ package schema
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,46 +14,79 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// Roles lists the Likewise roles that exist on the server.
+// role is a kind of login role. pool selects its session limits, and subject describes it in a printed script.
+type role struct {
+	kind    string
+	pool    sqldb.PoolKind
+	subject string
+}
+
+func roles() []role {
+	return []role{
+		{kind: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "A node's writes"},
+		{kind: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
+		{kind: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
+		{kind: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
+		{kind: sqldb.SiteRole, pool: sqldb.PoolRead, subject: "A site's own queries"},
+	}
+}
+
+// plainName matches a name that needs no quotes, and cannot be confused with the separator "__".
+var plainName = regexp.MustCompile(`^[a-z0-9]+(_[a-z0-9]+)*$`)
+
+// RolePrefix returns the start of the role names of one installation. All databases of a server share
+// their roles, so each pair of database and schema has a prefix of its own.
+func RolePrefix(database string, schema sqldb.SchemaName) string {
+	const maxNameBytes = 63 // PostgreSQL cuts a longer name short
+	prefix := "likewise"
+	if database != "likewise" {
+		prefix += "_" + database
+	}
+	if !schema.IsPublic() {
+		prefix += "__" + schema.String()
+	}
+	if !plainName.MatchString(database) || !plainName.MatchString(schema.String()) || len(prefix+"_"+sqldb.CountsReaderRole) > maxNameBytes {
+		hash := sha256.Sum256([]byte(database + "." + schema.String()))
+		return fmt.Sprintf("likewise_%x_", hash[:8])
+	}
+	return prefix + "_"
+}
+
+// Roles lists the roles of this installation that exist on the server.
 func (m Manager) Roles(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
-	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles")) // CollectRows returns the error
-	roles, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	var names []string
+	for _, r := range roles() {
+		names = append(names, RolePrefix(m.Admin.Config().ConnConfig.Database, m.SQL.Traits.Schema)+r.kind)
+	}
+	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles"), names) // CollectRows returns the error
+	existing, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return nil, fmt.Errorf("read roles: %w", m.AsConnectError(ctx, sqldb.Unavailable(err)))
 	}
-	return roles, nil
+	return existing, nil
 }
 
 // roleSteps returns the steps that create the roles and grant their rights. The steps also set
 // session limits on each role, so that the limits apply to every connection.
 func roleSteps(d *sqldb.Traits, database string) []Step {
 	var steps []Step
-	for _, r := range []struct {
-		name    string
-		pool    sqldb.PoolKind
-		subject string
-	}{
-		{name: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "A node's writes"},
-		{name: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
-		{name: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
-		{name: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
-		{name: sqldb.SiteRole, pool: sqldb.PoolRead, subject: "A site's own queries"},
-	} {
-		steps = append(steps, createRole(d, r.name, r.subject),
-			Step{Purpose: r.subject + " may connect to the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), r.name)},
-			Step{Purpose: r.subject + " may use the schema.", SQL: fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema.Identifier(), r.name)})
-		for _, g := range d.Grants(r.name) {
+	for _, r := range roles() {
+		name := RolePrefix(database, d.Schema) + r.kind
+		steps = append(steps, createRole(d, name, r.subject),
+			Step{Purpose: r.subject + " may connect to the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), name)},
+			Step{Purpose: r.subject + " may use the schema.", SQL: fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema.Identifier(), name)})
+		for _, g := range d.Grants(r.kind) {
 			tables := d.Schema.Prefix() + strings.Join(g.Tables, ", "+d.Schema.Prefix())
-			steps = append(steps, Step{Purpose: r.subject + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.Rights, tables, r.name)})
+			steps = append(steps, Step{Purpose: r.subject + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.Rights, tables, name)})
 		}
-		steps = append(steps, limitSteps(d, r.name, r.pool, r.subject)...)
+		steps = append(steps, limitSteps(d, name, r.pool, r.subject)...)
 	}
 	if d.Name == sqldb.CockroachDB {
 		steps = append(steps, Step{
 			Purpose: "Lets a node read how many writes of one statement the cluster pipelines. The node sizes its batches to match.",
-			SQL:     "GRANT SYSTEM VIEWCLUSTERSETTING TO " + sqldb.WriteRole,
+			SQL:     "GRANT SYSTEM VIEWCLUSTERSETTING TO " + RolePrefix(database, d.Schema) + sqldb.WriteRole,
 		})
 	}
 	return steps

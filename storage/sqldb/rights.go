@@ -90,16 +90,16 @@ func (db *DB) checkFollowerRights(ctx context.Context) error {
 func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == ReasonWrongPassword }
 
 // The login roles of a node, one for each kind of connection pool. They have no password: the
-// operator adds passwords or certificates.
+// operator adds passwords or certificates. On the server, each name has a prefix (see schema.RolePrefix).
 const (
-	WriteRole        = "likewise_write"         // --database-url
-	ReadRole         = "likewise_read"          // --read-url
-	CountsReaderRole = "likewise_counts_reader" // --follower-url
-	SweepRole        = "likewise_sweep"         // --sweep-url
+	WriteRole        = "write"         // --database-url
+	ReadRole         = "read"          // --read-url
+	CountsReaderRole = "counts_reader" // --follower-url
+	SweepRole        = "sweep"         // --sweep-url
 )
 
 // SiteRole is the login role for a site's own queries. It may read only the view video_counts.
-const SiteRole = "likewise_site"
+const SiteRole = "site"
 
 // Grant is a list of rights on tables.
 type Grant struct {

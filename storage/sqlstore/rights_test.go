@@ -57,8 +57,9 @@ func TestCheckRightsListsMissingReadRights(t *testing.T) {
 	require.Equal(t, reader, refused.User)
 }
 
-// R57. All databases of a server share the roles, so this test does not run in parallel with others.
+// R57
 func TestRolesHaveLeastPrivilege(t *testing.T) {
+	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it gives roles passwords and looks into PostgreSQL's catalog")
 	at := storagetest.URL(t)
 	admin := storagetest.Conn(t, at)
@@ -67,21 +68,22 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	for range 2 { // the migration is idempotent
 		require.NoError(t, owner.Migrate(t.Context(), spec))
 	}
+	prefix := schema.RolePrefix(admin.Config().Database, "")
 	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {
-			_, err := admin.Exec(ctx, "DROP OWNED BY "+role)
+			_, err := admin.Exec(ctx, "DROP OWNED BY "+prefix+role)
 			require.NoError(t, err)
-			_, err = admin.Exec(ctx, "DROP ROLE "+role)
+			_, err = admin.Exec(ctx, "DROP ROLE "+prefix+role)
 			require.NoError(t, err)
 		}
 	})
 	as := map[string]string{}
 	for _, role := range roles {
-		_, err := admin.Exec(t.Context(), "ALTER ROLE "+role+" PASSWORD '"+password+"'")
+		_, err := admin.Exec(t.Context(), "ALTER ROLE "+prefix+role+" PASSWORD '"+password+"'")
 		require.NoError(t, err)
-		as[role] = modifyURL(t, at, role, "")
+		as[role] = modifyURL(t, at, prefix+role, "")
 	}
 
 	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) {

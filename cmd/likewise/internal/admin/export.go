@@ -24,7 +24,7 @@ type exportFlags struct {
 
 // Help implements kong.HelpProvider.
 func (*Export) Help() string {
-	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that "likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of likewise_read are enough.
+	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that "likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of the read role are enough.
 
 Example:
   likewise export > reactions.csv`

@@ -46,7 +46,7 @@ type FormatFlags struct {
 
 // Help implements kong.HelpProvider.
 func (*Import) Help() string {
-	return `Each line needs a user_id and a video_id. It may have a reaction (LIKE, DISLIKE, NONE, 1, -1, true, false) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of likewise_write. Exit status 1 means that some lines were rejected, and the other lines were imported. Status 2 means that the file cannot be read.
+	return `Each line needs a user_id and a video_id. It may have a reaction (LIKE, DISLIKE, NONE, 1, -1, true, false) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of the write role. Exit status 1 means that some lines were rejected, and the other lines were imported. Status 2 means that the file cannot be read.
 
 Example:
   likewise import likes.csv`

@@ -22,7 +22,7 @@ type userClear struct {
 
 // Help implements kong.HelpProvider.
 func (*userClear) Help() string {
-	return `The user is not erased, and can still react. "likewise import --overwrite" of the file restores the reactions. Repeat the command after an interruption. It needs the rights of likewise_write.
+	return `The user is not erased, and can still react. "likewise import --overwrite" of the file restores the reactions. Repeat the command after an interruption. It needs the rights of the write role.
 
 Example:
   likewise user clear mallory --backup mallory.jsonl`
@@ -68,7 +68,7 @@ type userMerge struct {
 
 // Help implements kong.HelpProvider.
 func (*userMerge) Help() string {
-	return `If the new account has reacted to a video, or has taken its reaction back, that choice stays. Repeat the command after an interruption. It needs the rights of likewise_write.
+	return `If the new account has reacted to a video, or has taken its reaction back, that choice stays. Repeat the command after an interruption. It needs the rights of the write role.
 
 Example:
   likewise user merge alice-old alice`

@@ -32,7 +32,7 @@ type Reconcile struct {
 
 // Help implements kong.HelpProvider.
 func (*Reconcile) Help() string {
-	return `Recount the reactions, and correct the stored counts that differ. Nodes keep serving, and it is safe to interrupt or repeat the command. A node may show the old count for a few more seconds. The database user needs write rights, such as the role likewise_write of "migrate --roles". "likewise repairs" lists each correction afterwards.
+	return `Recount the reactions, and correct the stored counts that differ. Nodes keep serving, and it is safe to interrupt or repeat the command. A node may show the old count for a few more seconds. The database user needs write rights, such as the write role of "migrate --roles". "likewise repairs" lists each correction afterwards.
 
 Example:
   likewise reconcile --all`

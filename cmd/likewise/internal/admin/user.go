@@ -62,7 +62,7 @@ type userErase struct {
 
 // Help implements kong.HelpProvider.
 func (*userErase) Help() string {
-	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of likewise_write.
+	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of the write role.
 
 Example:
   likewise user erase alice >> nodes.log`

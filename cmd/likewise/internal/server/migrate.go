@@ -27,7 +27,7 @@ type Migrate struct {
 	Regions     []string `required:"" placeholder:"NAME" help:"Divide a new database's 256 slots among these regions. On CockroachDB, the first is the primary region."`
 	Survive     string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region. With region, each commit waits for a second region. Default: region with three regions or more."`
 	Counting    string   `enum:",sync,async" default:"" placeholder:"MODE" help:"Update a new database's counts in each write (sync, the default) or in the background (async)."`
-	Roles       bool     `help:"Also create roles with the least rights for a node: likewise_write, likewise_read, likewise_counts_reader and likewise_sweep. The role likewise_site may read only the view video_counts."`
+	Roles       bool     `help:"Also create roles with the least rights for a node, and a role that may read only the view video_counts. Their names derive from the database and the schema."`
 	Print       bool     `help:"Print the statements instead of running them. Needs --db."`
 	DB          string   `name:"db" enum:",postgres,cockroach" default:"" placeholder:"KIND" help:"Print for postgres or cockroach. Without --print, refuse the other kind of database."`
 	JSON        bool     `name:"json" help:"Print JSON."`
