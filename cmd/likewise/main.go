@@ -56,6 +56,7 @@ type commands struct {
 	Repairs   admin.Repairs   `cmd:"" group:"Manage data:" help:"List the repairs of counts."`
 	Import    admin.Import    `cmd:"" group:"Manage data:" help:"Import reactions from CSV or JSON lines."`
 	Export    admin.Export    `cmd:"" group:"Manage data:" help:"Export all reactions, or all counts."`
+	Restore   admin.Restore   `cmd:"" group:"Manage data:" help:"Replace all data by a backup of pg_dump."`
 	User      admin.User      `cmd:"" group:"Manage data:" help:"Clear, merge, erase or export one user's data."`
 
 	Capacity  capacity.Command  `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`

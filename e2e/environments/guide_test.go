@@ -3,12 +3,7 @@
 package environments
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,19 +12,16 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R55, R58: the shell commands in deploy/README.md must work as printed.
+// R55, R58: the shell commands in deploy/docs must work as printed.
 // The node and the likewise commands connect with the restricted database roles.
 func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	t.Parallel()
-	section := readFile(t, "../../deploy/docs/import.md") +
-		readFile(t, "../../deploy/docs/moderation.md") +
-		regexp.MustCompile(`(?s)## Backup and restore.*## Schema versions`).FindString(readFile(t, "../../deploy/README.md"))
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	require.Len(t, blocks, 6)
-	importTable, topVideos, erase, backUp, restore, upgrade := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1], blocks[4][1], blocks[5][1]
+	blocks, backup := append(guideBlocks(t, "import.md"), guideBlocks(t, "moderation.md")...), guideBlocks(t, "backup.md")
+	require.Len(t, blocks, 3)
+	importTable, topVideos, erase, backUp, restore := blocks[0], blocks[1], blocks[2], backup[0], backup[1]+backup[3]
+	upgrade := guideBlocks(t, "database-roles.md")[0]
 
-	dir, admin, binary := t.TempDir(), startPostgres(t, "").URL(databaseName), testcluster.Binary(t)
-	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "likewise")))
+	admin, binary := startPostgres(t, "").URL(databaseName), testcluster.Binary(t)
 	conn := storagetest.Conn(t, admin)
 	storagetest.Exec(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
 		FROM generate_series(0, 99999) AS i`)
@@ -43,16 +35,10 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
 		Args: []string{"--sweep-url", as("likewise_likes__own_sweep"), "--read-url", as("likewise_likes__own_read")},
 	})
+	sh := newShell(t, admin, "SITE_URL="+admin, "ADMIN_URL="+admin, "LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.Addr())
 	runScript := func(script string) string {
-		writeFile(t, dir, "nodes.log", n.log(t))
-		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
-		cmd.Dir, cmd.WaitDelay, cmd.Env = dir, time.Second, []string{
-			"PATH=" + dir + ":" + queryValue[string](t, admin, "SELECT setting FROM pg_config WHERE name = 'BINDIR'"),
-			"SITE_URL=" + admin, "ADMIN_URL=" + admin, "LIKEWISE_DATABASE_URL=" + writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR=" + n.Addr(),
-		}
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s%s", script, out)
-		return string(out)
+		writeFile(t, sh.dir, "nodes.log", n.log(t))
+		return sh.run(t, script)
 	}
 	requireErased := func() {
 		require.Equal(t, 99_900, queryValue[int](t, admin, "SELECT sum(likes) FROM own.video_counts"))

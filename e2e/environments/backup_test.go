@@ -1,0 +1,166 @@
+//go:build environments
+
+package environments
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/testcluster"
+	"likewise/storage/storagetest"
+)
+
+// shell runs a guide's commands in one folder. A later entry of env replaces an earlier one.
+type shell struct {
+	dir string
+	env []string
+}
+
+// newShell returns a shell with likewise and the client programs of a PostgreSQL server on its PATH.
+func newShell(t *testing.T, serverURL string, env ...string) *shell {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(testcluster.Binary(t), filepath.Join(dir, "likewise")))
+	return &shell{dir, append(env, "PATH="+dir+":"+queryValue[string](t, serverURL, "SELECT setting FROM pg_config WHERE name = 'BINDIR'"))}
+}
+
+func (s *shell) try(t *testing.T, script string) (string, error) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	cmd.Dir, cmd.WaitDelay, cmd.Env = s.dir, time.Second, s.env
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func (s *shell) run(t *testing.T, script string) string {
+	t.Helper()
+	out, err := s.try(t, script)
+	require.NoError(t, err, "%s%s", script, out)
+	return out
+}
+
+// guideBlocks returns the shell blocks of a page in deploy/docs.
+func guideBlocks(t *testing.T, page string) (blocks []string) {
+	t.Helper()
+	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readFile(t, "../../deploy/docs/"+page), -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// R58: the commands of backup.md restore a database with least rights, whose schema public also holds a site's table.
+func TestBackupGuideRestoresOnSameAndNewServer(t *testing.T) {
+	t.Parallel()
+	majors := []string{"12", "15", "18"}
+	if testing.Short() {
+		majors = majors[2:]
+	}
+	for _, major := range majors {
+		t.Run(major, func(t *testing.T) {
+			t.Parallel()
+			runBackupGuide(t, postgresBin(t, major))
+		})
+	}
+}
+
+func runBackupGuide(t *testing.T, binDir string) {
+	t.Helper()
+	blocks := guideBlocks(t, "backup.md")
+	backUp, onSameServer, onNewServer, finish := blocks[0], blocks[1], blocks[2], blocks[3]
+	server := startPostgres(t, binDir)
+	sh := newShell(t, server.URL(databaseName), "OWNER_PASSWORD=likewise_owner")
+	serve := func(admin string) node {
+		storagetest.Exec(t, storagetest.Conn(t, admin), "ALTER ROLE likewise_write PASSWORD 'likewise_write'")
+		writer := withUser(t, admin, "likewise_write")
+		n := startNode(t, cluster.Config{DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }})
+		sh.env = append(sh.env, "ADMIN_URL="+admin, "LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_ADDR="+n.Addr())
+		return n
+	}
+	requireRestored := func(n node, admin string) {
+		require.Contains(t, sh.run(t, finish), "2 videos checked, 0 differ")
+		require.Equal(t, 2, queryValue[int](t, admin, "SELECT sum(likes) FROM counter_shards"))
+		require.True(t, queryValue[bool](t, admin, "SELECT updated_at > now() - INTERVAL '1 day' FROM videos WHERE state = 3"), "the clean-up must wait")
+		require.NoError(t, n.set(t.Context(), dislike))
+	}
+
+	superuser := server.URL("likewise")
+	admin := withUser(t, superuser, "old_owner")
+	sh.run(t, `psql "`+server.URL(databaseName)+`" -c "CREATE USER old_owner CREATEROLE PASSWORD 'old_owner'" -c "CREATE DATABASE likewise OWNER old_owner"
+		likewise migrate --regions eu --roles --database-url "`+admin+`"`)
+	n, conn := serve(admin), storagetest.Conn(t, admin)
+	require.NoError(t, n.set(t.Context(), like))
+	sh.run(t, `printf 'user_id,video_id\nbob,dog\nzoe,dog\n' | likewise import -`)
+	n.setVideoState(t, "dog", "delete")
+	storagetest.Exec(t, conn, "UPDATE videos SET updated_at = now() - INTERVAL '6 days'; CREATE TABLE posts AS SELECT 'cat' AS id")
+	sh.run(t, backUp+"likewise user erase zoe >nodes.log")
+	n.setVideoState(t, "dog", "enable")
+	require.NoError(t, n.set(t.Context(), dislike))
+	requireRestoreRefusals(t, sh, admin)
+
+	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); CREATE USER app; GRANT SELECT ON video_counts TO app;
+		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 2)`)
+	require.Contains(t, sh.run(t, onSameServer), "a newer release had migrated")
+	requireRestored(n, admin)
+	sh.run(t, `likewise restore likewise.dump --yes --database-url "`+superuser+`"`)
+	require.Equal(t, 2, queryValue[int](t, admin, "SELECT count(*) FROM posts"))
+	require.Equal(t, "old_owner", queryValue[string](t, admin, "SELECT tableowner FROM pg_tables WHERE tablename = 'reactions'"))
+	require.True(t, queryValue[bool](t, admin, "SELECT has_table_privilege('app', 'video_counts', 'SELECT')"))
+
+	server = startPostgres(t, binDir)
+	admin = withUser(t, server.URL("likewise"), "likewise_owner")
+	sh.env = append(sh.env, "SERVER_URL="+server.URL(databaseName), "ADMIN_URL="+admin)
+	sh.run(t, onNewServer)
+	requireRestored(serve(admin), admin)
+
+	sh.run(t, `likewise migrate --regions eu --roles --schema second --database-url "$ADMIN_URL"`)
+	require.False(t, queryValue[bool](t, admin, "SELECT has_table_privilege('likewise_write', 'second.reactions', 'INSERT')"))
+}
+
+// requireRestoreRefusals requires that each impossible restore names its cause, and leaves the tables as they are.
+func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
+	t.Helper()
+	const (
+		restore = `likewise restore --database-url "$ADMIN_URL" `
+		dump    = `pg_dump --format custom --file bad.dump "$ADMIN_URL" `
+		tableID = "SELECT 'reactions'::REGCLASS::INT8"
+	)
+	backup := readFile(t, filepath.Join(sh.dir, "likewise.dump"))
+	writeFile(t, sh.dir, "short.dump", backup[:len(backup)-100])
+	conn, before := storagetest.Conn(t, admin), queryValue[int](t, admin, tableID)
+	for _, c := range []struct{ prepare, script, want, undo string }{
+		{script: restore + "likewise.dump", want: "add --yes"},
+		{script: restore + "--yes short.dump", want: "read the backup: .*end of file"},
+		{script: restore + "--yes likewise.dump --schema other", want: "lacks the table other.reactions"},
+		{script: dump + "--exclude-table-data changes; " + restore + "--yes bad.dump", want: "lacks the table public.changes or its rows"},
+		{
+			prepare: "INSERT INTO likewise_versions VALUES (999, 2)", undo: "DELETE FROM likewise_versions WHERE version = 999",
+			script: dump + "; " + restore + "--yes bad.dump", want: "does not have schema version",
+		},
+		{
+			prepare: "ALTER TABLE audits RENAME cause TO other", undo: "ALTER TABLE audits RENAME other TO cause",
+			script: restore + "--yes likewise.dump", want: `"audits" does not belong to Likewise`,
+		},
+		{
+			prepare: `CREATE SCHEMA site; CREATE VIEW site.top AS TABLE video_counts; CREATE MATERIALIZED VIEW site.most AS TABLE video_counts;
+				CREATE TABLE site.notes (id TEXT REFERENCES videos); CREATE INDEX by_state ON videos (state);
+				CREATE TRIGGER skip BEFORE UPDATE ON audits FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`,
+			undo:   "DROP SCHEMA site CASCADE; DROP INDEX by_state; DROP TRIGGER skip ON audits",
+			script: restore + "--yes likewise.dump",
+			want:   "Likewise: constraint notes_id_fkey on table site.notes, index public.by_state, materialized view site.most, trigger skip on table public.audits, view site.top\n",
+		},
+	} {
+		storagetest.Exec(t, conn, c.prepare)
+		out, err := sh.try(t, c.script)
+		require.Error(t, err, c.script)
+		require.Regexp(t, c.want, out)
+		require.Equal(t, before, queryValue[int](t, admin, tableID), c.script)
+		storagetest.Exec(t, conn, c.undo)
+	}
+}

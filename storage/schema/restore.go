@@ -1,0 +1,110 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+
+	"likewise/storage/sqldb"
+)
+
+//go:embed restore.sql
+var restoreTemplate string
+
+// RestorePlan replaces Likewise's tables by the tables of a pg_dump archive, in one transaction. The caller sends
+// Before, then the script of pg_restore for Entries, and After only if that script was complete.
+type RestorePlan struct {
+	// Entries is the input of "pg_restore --use-list". It leaves out the objects of other applications.
+	Entries string
+	// Before begins the transaction and drops the tables. After commits.
+	Before, After string
+	// Replaces is true if the database has Likewise's tables.
+	Replaces bool
+	// IsNewer is true if a newer release has migrated the database. The plan leaves that release's additional tables.
+	IsNewer bool
+}
+
+// PlanRestore plans the restore of an archive, whose contents are the output of "pg_restore --list". It changes nothing.
+// It returns a ForeignTableError if another application's table has the name of a Likewise table.
+func (m Manager) PlanRestore(ctx context.Context, contents string) (plan RestorePlan, _ error) {
+	if m.Dialect() != sqldb.PostgreSQL {
+		return plan, errors.New("the database is CockroachDB: use its statement RESTORE")
+	}
+	ctx, cancel := context.WithTimeout(ctx, ddlRetryTime)
+	defer cancel()
+	d, err := m.connectSchemaDB(ctx)
+	if err != nil {
+		return plan, err
+	}
+	defer d.close(ctx)
+	ddl := ddlData{dialect: d.sql.Traits}
+	names, err := ddl.relations()
+	if err != nil {
+		return plan, err
+	}
+	if plan.Entries, err = selectEntries(contents, d.sql.Traits.Schema, names); err != nil {
+		return plan, err
+	}
+	existing, err := d.existingTables(ctx, ddl)
+	if err != nil {
+		return plan, err
+	}
+	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
+	if err != nil {
+		return plan, err
+	}
+	plan.Replaces = slices.ContainsFunc(names, func(name string) bool { return existing[name] != nil })
+	plan.IsNewer = version.Number > CurrentVersion().Number
+	err = plan.render(d.sql.Traits.Schema, names)
+	return plan, err
+}
+
+func (p *RestorePlan) render(schema sqldb.SchemaName, names []string) error {
+	script := template.Must(template.New("restore").Parse(restoreTemplate))
+	data := map[string]any{"Schema": schema.Identifier(), "Names": strings.Join(names, ","), "Version": CurrentVersion().Number, "IsNewer": p.IsNewer}
+	var before, after strings.Builder
+	err := cmp.Or(script.ExecuteTemplate(&before, "before", data), script.ExecuteTemplate(&after, "after", data))
+	p.Before, p.After = before.String(), after.String()
+	return err
+}
+
+// createRelationPattern finds the name of the table, view or index that a migration creates.
+var createRelationPattern = regexp.MustCompile(`^CREATE (?:OR REPLACE VIEW|[A-Z ]+ IF NOT EXISTS) (?:\S+\.)?(\w+)`)
+
+// relations returns the names of Likewise's tables, views and indexes.
+func (b ddlData) relations() (names []string, _ error) {
+	steps, err := b.steps(allMigrations)
+	for _, step := range steps {
+		if match := createRelationPattern.FindStringSubmatch(step.SQL); match != nil {
+			names = append(names, match[1])
+		}
+	}
+	return names, err
+}
+
+// selectEntries returns the lines of "pg_restore --list" that create or fill the named relations. A line looks like
+// "3412; 0 16390 TABLE DATA public videos owner". The line of a constraint names its table first.
+func selectEntries(contents string, schema sqldb.SchemaName, names []string) (string, error) {
+	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(names, "|") + `) .*\n`)
+	var entries strings.Builder
+	found, required := map[string]bool{}, []string{"reactions", "likewise_versions"}
+	for _, match := range pattern.FindAllStringSubmatch(contents, -1) {
+		entries.WriteString(match[0])
+		found[match[1]+" "+match[2]] = true
+		if match[1] == "TABLE" {
+			required = append(required, match[2])
+		}
+	}
+	for _, table := range required {
+		if !found["TABLE "+table] || !found["TABLE DATA "+table] {
+			return "", fmt.Errorf("the backup lacks the table %s.%s or its rows: correct --schema, or use a backup of the whole schema", schema, table)
+		}
+	}
+	return entries.String(), nil
+}

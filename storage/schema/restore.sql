@@ -1,0 +1,89 @@
+{{define "before"}}
+BEGIN;
+SET statement_timeout = 0;
+SET lock_timeout = '30s';
+SET search_path = '';
+DO $restore$
+DECLARE
+    names TEXT[] := string_to_array('{{.Names}}', ',');
+    ours REGCLASS[] := ARRAY(
+        SELECT oid FROM pg_class
+         WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (names) AND relkind IN ('r', 'v')
+         ORDER BY relname <> 'slots', relname); -- a write locks slots first
+    old_owner NAME := (SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = ours[1]);
+    dependents TEXT;
+    statement TEXT;
+BEGIN
+    IF to_regnamespace('{{.Schema}}') IS NULL THEN
+        CREATE SCHEMA {{.Schema}};
+    END IF;
+    IF ours = '{}' THEN
+        RETURN;
+    END IF;
+
+    -- Running nodes lock the tables in other orders. A lost deadlock releases the locks of the attempt.
+    FOR attempt IN 1..30 LOOP
+        BEGIN
+            EXECUTE 'LOCK TABLE ' || array_to_string(ours, ', ');
+            EXIT;
+        EXCEPTION WHEN deadlock_detected THEN
+            IF attempt = 30 THEN RAISE; END IF;
+        END;
+    END LOOP;
+
+    -- DROP would refuse a view or a foreign key, but would remove a trigger, a policy or an index without a message.
+    SELECT string_agg(DISTINCT CASE WHEN r.rulename = '_RETURN' THEN pg_describe_object(d.refclassid, r.ev_class, 0)
+                                    ELSE pg_describe_object(d.classid, d.objid, 0) END, ', ')
+      INTO dependents
+      FROM pg_depend AS d
+      LEFT JOIN pg_rewrite AS r ON d.classid = 'pg_rewrite'::REGCLASS AND r.oid = d.objid
+      LEFT JOIN pg_constraint AS k ON d.classid = 'pg_constraint'::REGCLASS AND k.oid = d.objid
+      LEFT JOIN pg_class AS c ON d.classid = 'pg_class'::REGCLASS AND c.oid = d.objid
+     WHERE d.refclassid = 'pg_class'::REGCLASS AND d.refobjid = ANY (ours) AND d.deptype IN ('n', 'a')
+       AND d.classid <> 'pg_attrdef'::REGCLASS
+       AND (r.rulename = '_RETURN' AND r.ev_class = ANY (ours)) IS NOT TRUE
+       AND (k.contype <> 'f' AND k.conrelid = ANY (ours)) IS NOT TRUE
+       AND (c.relkind = 'i' AND (c.relname = ANY (names) OR {{.IsNewer}})) IS NOT TRUE; -- a newer release may have added the index
+    IF dependents IS NOT NULL THEN
+        RAISE 'other objects depend on the tables of Likewise: %', dependents
+            USING HINT = 'Drop these objects, and create them again after the restore.';
+    END IF;
+
+    -- The current grants replace the grants of the backup, whose roles this server may lack.
+    PERFORM set_config('likewise.grants', jsonb_agg(jsonb_build_array(c.oid::REGCLASS::TEXT,
+               format('GRANT %s ON %s TO %s', a.privilege_type, c.oid::REGCLASS, CASE a.grantee WHEN 0 THEN 'public' ELSE a.grantee::REGROLE::TEXT END)
+               || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END))::TEXT, true)
+       FROM pg_class AS c, aclexplode(c.relacl) AS a WHERE c.oid = ANY (ours);
+
+    FOREACH statement IN ARRAY ARRAY(
+        SELECT format('DROP %s %s', CASE relkind WHEN 'v' THEN 'VIEW' ELSE 'TABLE' END, oid::REGCLASS)
+          FROM pg_class WHERE oid = ANY (ours) ORDER BY relkind DESC)
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+    PERFORM set_config('role', old_owner, true);
+END $restore$;
+{{end}}
+
+{{define "after"}}
+DO $restore$
+DECLARE
+    statement TEXT;
+BEGIN
+    IF ((SELECT max(version) FROM {{.Schema}}.likewise_versions) <= {{.Version}}) IS NOT TRUE THEN
+        RAISE 'the backup does not have schema version {{.Version}} or older' USING HINT = 'Restore it with the release that made it, or a later release.';
+    END IF;
+    FOR statement IN
+        SELECT value ->> 1 FROM jsonb_array_elements(nullif(current_setting('likewise.grants', true), '')::JSONB) WHERE to_regclass(value ->> 0) IS NOT NULL
+        UNION ALL
+        SELECT format('ANALYZE %s', oid::REGCLASS) FROM pg_class
+         WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (string_to_array('{{.Names}}', ',')) AND relkind = 'r'
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END $restore$;
+
+-- An operator may have enabled a deleted video after the backup. The new generation stops a running clean-up.
+UPDATE {{.Schema}}.videos SET updated_at = clock_timestamp(), generation = generation + 1 WHERE state = 3;
+COMMIT;
+{{end}}
