@@ -258,7 +258,7 @@ func (s FollowerState) meaning() string {
 	case FollowerWrongDatabase:
 		return "the standby holds another database, or has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct --follower-url"
 	case FollowerPromoted:
-		return "--follower-url leads to a primary: name a standby, or omit the flag"
+		return "--follower-url leads to a primary, as is usual just after a failover: if this lasts, start a standby and add its host to that URL"
 	case FollowerNoHeartbeat:
 		return "the standby has replayed no heartbeat: a node must be connected to the primary, as a user that may write the table heartbeat"
 	case FollowerClockAhead:

@@ -15,6 +15,10 @@ import (
 // down. A single failure may come from a recovery conflict or a load spike.
 const failuresBeforeDown = 2
 
+// reconnectInterval is how often the checker looks for a standby while the follower's URL leads to
+// a primary. It also limits one search, in which each unreachable host costs a second.
+const reconnectInterval = 5 * time.Second
+
 // standbyChecker checks the health of a hot standby.
 type standbyChecker struct {
 	pool    *pgxpool.Pool
@@ -25,8 +29,9 @@ type standbyChecker struct {
 	maxAge  time.Duration
 	timeout time.Duration // of one check
 
-	failures int
-	last     followerStatus
+	failures    int
+	last        followerStatus
+	reconnected time.Time
 }
 
 // standbyReport is the result of the health query on a standby.
@@ -37,6 +42,9 @@ type standbyReport struct {
 }
 
 func (l *standbyChecker) check(ctx context.Context) followerStatus {
+	if l.last.state == FollowerPromoted && time.Since(l.reconnected) > reconnectInterval {
+		l.reconnect(ctx)
+	}
 	report, err := l.query(ctx)
 	if err != nil {
 		return l.recordFailure(err)
@@ -47,6 +55,17 @@ func (l *standbyChecker) check(ctx context.Context) followerStatus {
 		l.last.asOf = *report.heartbeat
 	}
 	return l.last
+}
+
+// reconnect replaces the pool's connections, because a promotion leaves them open. A new connection
+// can reach a standby through another host of the URL, a DNS name or a load balancer.
+// reconnect waits for that connection, so that a slow search does not fail the next health check.
+func (l *standbyChecker) reconnect(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reconnectInterval)
+	defer cancel()
+	l.pool.Reset()
+	_ = l.pool.Ping(ctx) // the next health check reports a failure
+	l.reconnected = time.Now()
 }
 
 func (l *standbyChecker) query(ctx context.Context) (standbyReport, error) {

@@ -137,7 +137,9 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		default:
 			o.logins = logins
 		}
-		if p.role != PoolFollower && db.Primary != nil {
+		if p.role == PoolFollower && db.Primary != nil {
+			o.accept = pgconn.ValidateConnectTargetSessionAttrsPreferStandby
+		} else if db.Primary != nil {
 			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
 			if p.url != cfg.URL {
 				db.verifySecondURL(p.role, &o)

@@ -149,6 +149,31 @@ func stalePrimaryReturns(t *testing.T) []string {
 	return nil
 }
 
+// R42: the follower's URL lists all servers. The store skips the primary, and leaves a standby that
+// is promoted, although the promotion closes no connection.
+func TestFailoverMovesFollowerReadsToAnotherStandby(t *testing.T) {
+	t.Parallel()
+	server, primaryURL := dedicatedServer(t)
+	first, err := server.Standby(t.Context(), postgres.StandbyOptions{Name: "first"})
+	require.NoError(t, err)
+	second, err := server.Standby(t.Context(), postgres.StandbyOptions{Name: "second"})
+	require.NoError(t, err)
+	all := twoHosts(t, twoHosts(t, primaryURL, first.URL("likewise")), second.URL("likewise")) + "&target_session_attrs=read-write"
+	s := openWithStandby(t, primaryURL, all)
+	awaitFollowerCount(t, s, "cat", time.Time{})
+	const sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'likewise-follower'"
+	require.Positive(t, count(t, first.URL("likewise"), sessions))
+
+	promoted, err := first.Promote(t.Context())
+	require.NoError(t, err)
+	began, conn := time.Now(), storagetest.Conn(t, promoted.URL("likewise"))
+	now, err := s.Now(t.Context())
+	require.NoError(t, err)
+	awaitFollowerCount(t, s, "cat", now)
+	wait.Until(t, "the store leaves the promoted server", func() bool { return storagetest.Number(t, conn, sessions) == 0 })
+	require.Less(t, time.Since(began), 30*time.Second)
+}
+
 // twoHosts returns the first URL with the host of the second URL added.
 func twoHosts(t *testing.T, first, second string) string {
 	t.Helper()
