@@ -1,7 +1,8 @@
 // Package environments tests likewise together with other programs.
 //
 // The tests run real nodes behind PgBouncer, nginx and HAProxy, on PostgreSQL 12, 15 and 18, and across
-// database restores. They also run the demo, and drive the like button in Chromium and Firefox.
+// database restores and Patroni failovers.
+// They also run the demo, and drive the like button in Chromium and Firefox.
 //
 // The tests have the build tag "environments". The script with-programs installs the programs:
 //

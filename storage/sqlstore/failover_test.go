@@ -149,7 +149,7 @@ func stalePrimaryReturns(t *testing.T) []string {
 	return nil
 }
 
-// R42: the follower's URL lists all servers. The store skips the primary, and leaves a standby that
+// R46: the follower's URL lists all servers. The store skips the primary, and leaves a standby that
 // is promoted, although the promotion closes no connection.
 func TestFailoverMovesFollowerReadsToAnotherStandby(t *testing.T) {
 	t.Parallel()
