@@ -55,9 +55,9 @@ func TestImageServesALikeAsUnprivilegedUser(t *testing.T) {
 		return exec.CommandContext(t.Context(), "buildah", "run", "node", "--", "likewise", "healthcheck").Run() == nil
 	})
 
-	bash(t, "pgrep --uid 65532 --full --exact 'likewise serve'")
+	bash(t, "pgrep --uid 65532 --full 'likewise serve$'")
 	bash(t, "buildah run node -- likewise set cat LIKE --user alice")
-	require.Contains(t, bash(t, "buildah run node -- likewise counts cat --json"), `"likes":"1"`)
+	require.Contains(t, bash(t, "buildah run node -- likewise counts cat --json"), `"likes": "1"`)
 	require.Contains(t, bash(t, "buildah run node -- likewise export --format jsonl | buildah run node -- likewise import -"), "1 unchanged",
 		"the import of a pipe needs /tmp")
 }
