@@ -88,7 +88,7 @@ test-negative: build ## Switch off each guard, and check that a test notices
 test-release: build ## Build a release in bin/release, and test its archives, packages and image; needs Linux and root
 	@$(INSTALL_DATABASE)
 	e2e/environments/with-programs --release goreleaser release --snapshot --clean
-	LIKEWISE_RELEASE=$(CURDIR)/bin/release e2e/environments/with-programs --release go test -count=1 -timeout 30m -tags release $(call tagged,release)
+	e2e/environments/with-programs --release go test -count=1 -timeout 30m -tags release $(call tagged,release)
 
 soak: build ## Run the simulation and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
