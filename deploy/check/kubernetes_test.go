@@ -127,6 +127,8 @@ func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
 				require.NotEmpty(t, rule.Ports, "%s: a rule without ports opens all ports", folder)
 				for _, port := range rule.Ports {
 					isPublic[port.Port] = isPublic[port.Port] || len(rule.From) == 0
+					isForNodes := strings.Contains(fmt.Sprint(rule.From), "app.kubernetes.io/name:likewise")
+					require.Equal(t, port.Port == 7946 || port.Port == 7947, isForNodes, "%s: only the peers' ports require the nodes' label", folder)
 				}
 			}
 		}

@@ -13,7 +13,9 @@ spec:
     # The operators' port serves metrics and profiles without a token.
     - from:
         - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}} # the namespace of your Prometheus
-        - podSelector: {matchLabels: {likewise-operator: "true"}} # such as a pod that runs "likewise relay"
+        # An operator's pod may run "likewise relay". With matchLabels, kustomize would also require the nodes' label.
+        - podSelector:
+            matchExpressions: [{key: likewise-operator, operator: In, values: ["true"]}]
       ports:
         - {port: 8180}
     # Only the nodes gossip and forward calls.
