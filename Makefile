@@ -60,8 +60,7 @@ test: build ## Run tier 1, which needs only Go and a database (RACE=1 PACKAGES=.
 
 test-environments: build ## Run tier 2, with other programs and PostgreSQL versions; installs missing programs (SHORT=1)
 	@$(INSTALL_DATABASE)
-	$(if $(SHORT),,e2e/environments/with-programs --kube-apiserver)
-	$(if $(SHORT),,e2e/environments/with-programs --only patroni etcd)
+	$(if $(SHORT),,e2e/environments/with-programs --only patroni etcd kube-apiserver)
 	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) \
 		e2e/environments/with-programs go test -count=1 -p 3 -timeout 30m -tags environments $(if $(SHORT),-short) $(call only,environments) \
 		./e2e/environments $(filter-out ./storage/% ./e2e/environments/%,$(call tagged,environments))
