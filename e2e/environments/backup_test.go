@@ -119,6 +119,10 @@ func runBackupGuide(t *testing.T, binDir string) {
 	sh.run(t, onNewServer)
 	requireRestored(serve(admin), admin)
 
+	storagetest.Exec(t, storagetest.Conn(t, admin), "BEGIN; LOCK reactions, audits IN ROW EXCLUSIVE MODE") // migrate must not wait for a writer
+	sh.run(t, `likewise migrate --regions eu --database-url "$ADMIN_URL"`)
+	require.Contains(t, sh.run(t, `psql "$SERVER_URL" -c "CREATE DATABASE likewise_owner OWNER likewise_owner"
+		likewise migrate --regions eu --roles --database-url "${ADMIN_URL%/*}"`), "likewise_likewise_owner_write", "a URL without a database")
 	sh.run(t, `likewise migrate --regions eu --roles --schema second --database-url "$ADMIN_URL"`)
 	require.False(t, queryValue[bool](t, admin, "SELECT has_table_privilege('likewise_write', 'second.reactions', 'INSERT')"))
 }
@@ -139,6 +143,12 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 		{script: restore + "--yes short.dump", want: "read the backup: .*end of file"},
 		{script: restore + "--yes likewise.dump --schema other", want: "lacks the table other.reactions"},
 		{script: dump + "--exclude-table-data changes; " + restore + "--yes bad.dump", want: "lacks the table public.changes or its rows"},
+		{script: dump + "--exclude-table erasure_key; " + restore + "--yes bad.dump", want: "lacks erasure_key"},
+		{script: dump + "--section pre-data --section data; " + restore + "--yes bad.dump", want: "lacks the primary key"},
+		{
+			prepare: "DROP INDEX audits_by_time; CREATE TABLE audits_by_time ()", undo: "DROP TABLE audits_by_time",
+			script: restore + "--yes likewise.dump", want: `"audits_by_time" already exists`,
+		},
 		{
 			prepare: "INSERT INTO likewise_versions VALUES (999, 2)", undo: "DELETE FROM likewise_versions WHERE version = 999",
 			script: dump + "; " + restore + "--yes bad.dump", want: "does not have schema version",

@@ -44,11 +44,11 @@ func (m Manager) PlanRestore(ctx context.Context, contents string) (plan Restore
 	}
 	defer d.close(ctx)
 	ddl := ddlData{dialect: d.sql.Traits}
-	names, err := ddl.relations()
+	tables, indexes, err := ddl.relations()
 	if err != nil {
 		return plan, err
 	}
-	if plan.Entries, err = selectEntries(contents, d.sql.Traits.Schema, names); err != nil {
+	if plan.Entries, err = selectEntries(contents, d.sql.Traits.Schema, tables, indexes); err != nil {
 		return plan, err
 	}
 	existing, err := d.existingTables(ctx, ddl)
@@ -59,15 +59,18 @@ func (m Manager) PlanRestore(ctx context.Context, contents string) (plan Restore
 	if err != nil {
 		return plan, err
 	}
-	plan.Replaces = slices.ContainsFunc(names, func(name string) bool { return existing[name] != nil })
+	plan.Replaces = slices.ContainsFunc(tables, func(name string) bool { return existing[name] != nil })
 	plan.IsNewer = version.Number > CurrentVersion().Number
-	err = plan.render(d.sql.Traits.Schema, names)
+	err = plan.render(d.sql.Traits.Schema, tables, indexes)
 	return plan, err
 }
 
-func (p *RestorePlan) render(schema sqldb.SchemaName, names []string) error {
+func (p *RestorePlan) render(schema sqldb.SchemaName, tables, indexes []string) error {
 	script := template.Must(template.New("restore").Parse(restoreTemplate))
-	data := map[string]any{"Schema": schema.Identifier(), "Names": strings.Join(names, ","), "Version": CurrentVersion().Number, "IsNewer": p.IsNewer}
+	data := map[string]any{
+		"Schema": schema.Identifier(), "Tables": strings.Join(tables, ","), "Indexes": strings.Join(indexes, ","),
+		"Version": CurrentVersion().Number, "IsNewer": p.IsNewer,
+	}
 	var before, after strings.Builder
 	err := cmp.Or(script.ExecuteTemplate(&before, "before", data), script.ExecuteTemplate(&after, "after", data))
 	p.Before, p.After = before.String(), after.String()
@@ -77,24 +80,31 @@ func (p *RestorePlan) render(schema sqldb.SchemaName, names []string) error {
 // createRelationPattern finds the name of the table, view or index that a migration creates.
 var createRelationPattern = regexp.MustCompile(`^CREATE (?:OR REPLACE VIEW|[A-Z ]+ IF NOT EXISTS) (?:\S+\.)?(\w+)`)
 
-// relations returns the names of Likewise's tables, views and indexes.
-func (b ddlData) relations() (names []string, _ error) {
+// relations returns the names of Likewise's tables and views, and of its indexes.
+func (b ddlData) relations() (tables, indexes []string, _ error) {
 	steps, err := b.steps(allMigrations)
 	for _, step := range steps {
-		if match := createRelationPattern.FindStringSubmatch(step.SQL); match != nil {
-			names = append(names, match[1])
+		switch match := createRelationPattern.FindStringSubmatch(step.SQL); {
+		case match == nil:
+		case strings.Contains(match[0], " INDEX "):
+			indexes = append(indexes, match[1])
+		default:
+			tables = append(tables, match[1])
 		}
 	}
-	return names, err
+	return tables, indexes, err
 }
 
 // selectEntries returns the lines of "pg_restore --list" that create or fill the named relations. A line looks like
 // "3412; 0 16390 TABLE DATA public videos owner". The line of a constraint names its table first.
-func selectEntries(contents string, schema sqldb.SchemaName, names []string) (string, error) {
-	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(names, "|") + `) .*\n`)
+func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []string) (string, error) {
+	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(slices.Concat(tables, indexes), "|") + `) .*\n`)
 	var entries strings.Builder
 	found, required := map[string]bool{}, []string{"reactions", "likewise_versions"}
 	for _, match := range pattern.FindAllStringSubmatch(contents, -1) {
+		if (match[1] == "INDEX") != slices.Contains(indexes, match[2]) {
+			continue // another application's object of the same name
+		}
 		entries.WriteString(match[0])
 		found[match[1]+" "+match[2]] = true
 		if match[1] == "TABLE" {
@@ -104,6 +114,9 @@ func selectEntries(contents string, schema sqldb.SchemaName, names []string) (st
 	for _, table := range required {
 		if !found["TABLE "+table] || !found["TABLE DATA "+table] {
 			return "", fmt.Errorf("the backup lacks the table %s.%s or its rows: correct --schema, or use a backup of the whole schema", schema, table)
+		}
+		if !found["CONSTRAINT "+table] {
+			return "", fmt.Errorf("the backup lacks the primary key of %s.%s: use a backup with all sections", schema, table)
 		}
 	}
 	return entries.String(), nil

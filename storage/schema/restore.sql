@@ -5,7 +5,8 @@ SET lock_timeout = '30s';
 SET search_path = '';
 DO $restore$
 DECLARE
-    names TEXT[] := string_to_array('{{.Names}}', ',');
+    names TEXT[] := string_to_array('{{.Tables}}', ',');
+    indexes TEXT[] := string_to_array('{{.Indexes}}', ',');
     ours REGCLASS[] := ARRAY(
         SELECT oid FROM pg_class
          WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (names) AND relkind IN ('r', 'v')
@@ -43,7 +44,7 @@ BEGIN
        AND d.classid <> 'pg_attrdef'::REGCLASS
        AND (r.rulename = '_RETURN' AND r.ev_class = ANY (ours)) IS NOT TRUE
        AND (k.contype <> 'f' AND k.conrelid = ANY (ours)) IS NOT TRUE
-       AND (c.relkind = 'i' AND (c.relname = ANY (names) OR {{.IsNewer}})) IS NOT TRUE; -- a newer release may have added the index
+       AND (c.relkind = 'i' AND (c.relname = ANY (indexes) OR {{.IsNewer}})) IS NOT TRUE; -- a newer release may have added the index
     IF dependents IS NOT NULL THEN
         RAISE 'other objects depend on the tables of Likewise: %', dependents
             USING HINT = 'Drop these objects, and create them again after the restore.';
@@ -69,15 +70,19 @@ END $restore$;
 DO $restore$
 DECLARE
     statement TEXT;
+    missing TEXT := (SELECT string_agg(name, ', ') FROM unnest(string_to_array('{{.Tables}}', ',')) AS name WHERE to_regclass('{{.Schema}}.' || name) IS NULL);
 BEGIN
     IF ((SELECT max(version) FROM {{.Schema}}.likewise_versions) <= {{.Version}}) IS NOT TRUE THEN
         RAISE 'the backup does not have schema version {{.Version}} or older' USING HINT = 'Restore it with the release that made it, or a later release.';
+    END IF;
+    IF missing IS NOT NULL AND (SELECT max(version) FROM {{.Schema}}.likewise_versions) = {{.Version}} THEN -- an older version has fewer tables
+        RAISE 'the backup lacks %', missing USING HINT = 'Use a backup of the whole schema.';
     END IF;
     FOR statement IN
         SELECT value ->> 1 FROM jsonb_array_elements(nullif(current_setting('likewise.grants', true), '')::JSONB) WHERE to_regclass(value ->> 0) IS NOT NULL
         UNION ALL
         SELECT format('ANALYZE %s', oid::REGCLASS) FROM pg_class
-         WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (string_to_array('{{.Names}}', ',')) AND relkind = 'r'
+         WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (string_to_array('{{.Tables}}', ',')) AND relkind = 'r'
     LOOP
         EXECUTE statement;
     END LOOP;

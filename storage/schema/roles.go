@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -52,13 +53,16 @@ func RolePrefix(database string, schema sqldb.SchemaName) string {
 	return prefix + "_"
 }
 
+// databaseName returns the database of a connection. If the URL names none, PostgreSQL uses the user's name.
+func databaseName(cfg *pgx.ConnConfig) string { return cmp.Or(cfg.Database, cfg.User) }
+
 // Roles lists the roles of this installation that exist on the server.
 func (m Manager) Roles(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
 	var names []string
 	for _, r := range roles() {
-		names = append(names, RolePrefix(m.Admin.Config().ConnConfig.Database, m.SQL.Traits.Schema)+r.kind)
+		names = append(names, RolePrefix(databaseName(m.Admin.Config().ConnConfig), m.SQL.Traits.Schema)+r.kind)
 	}
 	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles"), names) // CollectRows returns the error
 	existing, err := pgx.CollectRows(rows, pgx.RowTo[string])

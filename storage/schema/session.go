@@ -41,7 +41,7 @@ type Manager struct{ *sqldb.DB }
 
 func (d *schemaDB) close(ctx context.Context) { sqldb.CloseConn(ctx, d.conn) }
 
-func (d *schemaDB) database() string { return d.conn.Config().Database }
+func (d *schemaDB) database() string { return databaseName(d.conn.Config()) }
 
 func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 	for _, step := range steps {

@@ -13,6 +13,7 @@ var (
 	createViewPattern  = regexp.MustCompile(`^CREATE OR REPLACE VIEW \S+\.(\w+) `)
 	columnLinePattern  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
 	addColumnPattern   = regexp.MustCompile(`^ALTER TABLE \S+\.(\w+) ADD COLUMN IF NOT EXISTS (\w+) `)
+	plainIndexPattern  = regexp.MustCompile(`^CREATE INDEX IF NOT EXISTS (\w+) ON \S+\.(\w+) `)
 	createIndexPattern = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s+ON (\S+)`)
 )
 
@@ -75,9 +76,12 @@ func (t tableColumns) existingView(statement string) string {
 	return ""
 }
 
-// isApplied reports whether an SQL statement adds a column or a view that already exists. A migration skips
-// such a statement, because it would change nothing and still lock its table or view exclusively.
+// isApplied reports whether an SQL statement adds a column, an index or a view that already exists. A migration skips
+// such a statement, because it would change nothing and still lock its table or view against writes.
 func (t tableColumns) isApplied(statement string) bool {
+	if match := plainIndexPattern.FindStringSubmatch(statement); match != nil {
+		return t[match[1]] != nil && t[match[2]] != nil
+	}
 	match := addColumnPattern.FindStringSubmatch(statement)
 	return match != nil && t[match[1]][match[2]] != "" || t.existingView(statement) != ""
 }

@@ -149,3 +149,14 @@ func (l *lastPrimary) remember(host string) { l.host.Store(&host) }
 func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
+
+// passwordPattern matches a password after a URL's user, in a URL's query, and in a list of keywords and values.
+var passwordPattern = regexp.MustCompile(`^(\w+://[^:/?]*):[^/?]*(@)|([?&])password=[^&]*&?|(?:^|\s)password\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
+
+// CutPassword returns a valid database URL without its password, and the password that a connection would use.
+func CutPassword(url string) (rest, password string) {
+	if cfg, err := pgconn.ParseConfig(url); err == nil {
+		password = cfg.Password
+	}
+	return passwordPattern.ReplaceAllString(url, "$1$2$3"), password
+}

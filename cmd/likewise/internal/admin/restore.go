@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os/exec"
 	"strings"
 
@@ -91,7 +90,7 @@ func (c *Restore) apply(ctx context.Context, plan schema.RestorePlan, stderr io.
 	}()
 	psql := c.psql(ctx)
 	psql.Stdin, psql.Stderr = io.MultiReader(strings.NewReader(plan.Before), script), stderr
-	err := psql.Run()
+	err := cmp.Or(psql.Run(), ctx.Err()) // psql also succeeds if an interrupt cuts its input short
 	if err != nil {
 		err = fmt.Errorf("psql: %w", err)
 	}
@@ -117,12 +116,10 @@ func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer,
 // psql returns the command that runs a script. The password of a URL moves to the environment, because
 // other users of the machine can read a process's arguments.
 func (c *Restore) psql(ctx context.Context) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "psql", "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never", "--dbname", c.DatabaseURL)
-	if u, err := url.Parse(c.DatabaseURL); err == nil {
-		if password, ok := u.User.Password(); ok {
-			u.User = url.User(u.User.Username())
-			cmd.Args[len(cmd.Args)-1], cmd.Env = u.String(), append(cmd.Environ(), "PGPASSWORD="+password)
-		}
+	address, password := sqldb.CutPassword(c.DatabaseURL)
+	cmd := exec.CommandContext(ctx, "psql", "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never", "--dbname", address)
+	if password != "" {
+		cmd.Env = append(cmd.Environ(), "PGPASSWORD="+password)
 	}
 	return cmd
 }
