@@ -78,7 +78,7 @@ func (c *Restore) apply(ctx context.Context, plan schema.RestorePlan, stderr io.
 	script, w := io.Pipe()
 	readErr := make(chan error, 1)
 	go func() {
-		defer w.Close()
+		defer w.Close() //nolint:errcheck // closing a pipe cannot fail
 		err := c.pgRestore(ctx, plan.Entries, w, "--use-list=/dev/stdin", "--file=-", "--no-owner", "--no-tablespaces")
 		if err == nil {
 			_, err = io.WriteString(w, plan.After)
@@ -95,7 +95,7 @@ func (c *Restore) apply(ctx context.Context, plan schema.RestorePlan, stderr io.
 		err = fmt.Errorf("psql: %w", err)
 	}
 	cancel()
-	script.Close()
+	_ = script.Close()
 	return cmp.Or(<-readErr, err)
 }
 
