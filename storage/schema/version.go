@@ -14,7 +14,7 @@ type Version struct {
 }
 
 // CurrentVersion is the version that this binary creates and needs. Raise Number with
-// every change of the migrations. deploy/README.md says when to raise OldestBinary.
+// every change of the migrations. deploy/docs/upgrade.md says when to raise OldestBinary.
 func CurrentVersion() Version { return Version{Number: 7, OldestBinary: 2} }
 
 // These errors mean that the database's schema version does not fit this binary.

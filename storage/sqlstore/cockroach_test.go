@@ -152,7 +152,7 @@ func TestCockroachRestoreChangesIdentity(t *testing.T) {
 	}))
 }
 
-// deploy/README.md states this number.
+// deploy/docs/databases.md states this number.
 func TestCockroachMaxConnectionsPerNode(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 215, sqlstore.Connections(storagetest.Open(t, onCockroach(t).url)))

@@ -233,7 +233,7 @@ func selfSigned(t *testing.T) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// deploy/README.md states this number, because operators must set max_connections.
+// deploy/docs/postgresql.md states this number, because operators must set max_connections.
 func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "a node opens more connections to CockroachDB")
