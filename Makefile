@@ -115,7 +115,7 @@ fmt: ## Format Go and protobuf files
 
 lint: ## Check the code, the protocol, and that generated files are current
 	@fresh=$$(mktemp -d); trap 'rm -rf "$$fresh"' EXIT; $(BUF) generate -o "$$fresh"; \
-	diff -r -x '*.proto' "$$fresh/proto/likewise" proto/likewise && diff -r -x '*.go' "$$fresh/proto/openapi" proto/openapi \
+	diff -r -x '*.proto' -x '*_test.go' "$$fresh/proto/likewise" proto/likewise && diff -r -x '*.go' "$$fresh/proto/openapi" proto/openapi \
 		&& $(BUNDLE) deploy/web/src/index.ts | cmp - $(CLIENT) && $(BUNDLE) $(LAB)/src/main.ts | cmp - $(LAB)/web/lab.js \
 		|| { echo "generated files are not current: run make generate" >&2; exit 1; }
 	$(BUF) lint
