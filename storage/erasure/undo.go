@@ -1,6 +1,7 @@
 package erasure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -58,7 +59,7 @@ func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error 
 	if !r.UndoAll {
 		undo.Before = r.Cutoff
 	}
-	_, err := undo.Run(ctx, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
+	_, err := undo.remove(ctx, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
 	return err
 }
 
@@ -72,38 +73,45 @@ type Undo struct {
 	Before time.Time
 }
 
-// Undone counts the reactions that an [Undo] has listed.
+// Undone is the result of an [Undo].
 type Undone struct {
 	Removed int `json:"removed"`
-	Left    int `json:"left"` // not selected, or changed since the listing
+	Left    int `json:"left"` // the user's reactions afterwards, including those made meanwhile
 }
 
 // Run lists the user's reactions in chunks, and passes each chunk to prepare. It then undoes the reactions that
-// prepare returns, each at its listed version. It stops at the first error.
+// prepare returns, each at its listed version. It stops at the first error. Last, it counts the remaining reactions.
 func (u Undo) Run(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (sum Undone, err error) {
+	sum.Removed, err = u.remove(ctx, prepare)
+	countErr := sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		return u.Store.ListByUser(ctx, u.User, after, undoChunk)
+	}, func(sqlstore.ListEntry) error { sum.Left++; return nil })
+	return sum, cmp.Or(err, countErr)
+}
+
+// remove is like Run, but does not count the remaining reactions.
+func (u Undo) remove(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (removed int, _ error) {
 	last := sqlstore.ListEntry{UpdatedAt: u.Before}
 	for {
 		chunk, err := u.Store.ListByUser(ctx, u.User, last, undoChunk)
 		if err != nil || len(chunk) == 0 {
-			return sum, err
+			return removed, err
 		}
 		last = chunk[len(chunk)-1]
 		selected, err := prepare(chunk)
 		if err != nil {
-			return sum, err
+			return removed, err
 		}
-		sum.Left += len(chunk) - len(selected)
 		undos := sqldb.Column(selected, func(e sqlstore.ListEntry) storage.Set {
 			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: u.Cause}
 		})
 		for _, reply := range u.Store.SetAll(ctx, undos...) {
 			switch _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); {
 			case changed: // the reaction has changed since the listing, and the newer reaction stays
-				sum.Left++
 			case reply.Err != nil:
-				return sum, reply.Err
+				return removed, reply.Err
 			default:
-				sum.Removed++
+				removed++
 			}
 		}
 	}

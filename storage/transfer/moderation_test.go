@@ -10,6 +10,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/erasure"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -55,6 +56,19 @@ func TestMergeInOtherDirectionLosesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, erasure.Undone{Left: 1}, undone)
 	require.Equal(t, 1, db.number("SELECT count(*) FROM reactions WHERE reaction <> 0"))
+}
+
+func TestUndoCountsReactionsMadeMeanwhile(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.load(header + "ann,cat,1,2020-01-01\n")
+	undo := erasure.Undo{Store: db.store, User: "ann", Cause: storage.CauseAdmin}
+	undone, err := undo.Run(t.Context(), func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		storagetest.Write(t, db.store, "dog", "ann", storage.Like)
+		return chunk, nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, erasure.Undone{Removed: 1, Left: 1}, undone)
 }
 
 func TestMergeRefusesErasedUsers(t *testing.T) {
