@@ -57,6 +57,9 @@ func (c *Import) Validate() error {
 	if c.Totals && len(c.Like)+len(c.Dislike)+len(c.None) > 0 {
 		return errors.New("--totals reads no reaction column: choose the columns with --columns likes=NAME,dislikes=NAME")
 	}
+	if c.Totals && (c.Overwrite || c.Again) {
+		return errors.New("--totals always replaces earlier totals, and is safe to repeat: remove --overwrite and --again")
+	}
 	return cmp.Or(cli.CheckRange("rate", c.Rate, 0, 10_000_000), transfer.Format(c.FormatFlags).Validate())
 }
 
