@@ -56,9 +56,6 @@ func (m *Map) Topology() Topology { return m.topology }
 // Nodes returns the nodes in all states, sorted by name.
 func (m *Map) Nodes() []Node { return m.nodes }
 
-// Alive reports whether the region is alive, which means that at least one of its nodes is in the state Ready.
-func (m *Map) Alive(r Region) bool { return len(m.ready[r]) > 0 }
-
 // Serving returns the region that should write the slot. That is the home region if it has a ready node.
 // Otherwise it is the region of the first node in [Map.Route]. If no node is ready, it is the home region.
 func (m *Map) Serving(s Slot) Region {

@@ -46,7 +46,7 @@ func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	t.Parallel()
 	for _, state := range []State{Joining, Leaving, Dead} {
 		m := NewMap(threeRegions(t), setState(sixNodes(), "b", state))
-		require.False(t, m.Alive("b"))
+		require.Empty(t, m.ready["b"])
 		takenOver := map[Region]int{}
 		for s := range Slots {
 			serving := m.Serving(Slot(s))
@@ -86,8 +86,8 @@ func TestRouteListsEachReadyNodeOnceGroupedByRegion(t *testing.T) {
 		require.Len(t, regions, len(m.ready), "the nodes of a region are adjacent")
 		if len(regions) > 0 {
 			require.Equal(t, regions[0], m.Serving(s))
-			require.Equal(t, m.Alive(topology.Home(s)), regions[0] == topology.Home(s))
-			require.Equal(t, m.Alive("x"), regions[len(regions)-1] == "x", "a region without slots comes last")
+			require.Equal(t, len(m.ready[topology.Home(s)]) > 0, regions[0] == topology.Home(s))
+			require.Equal(t, len(m.ready["x"]) > 0, regions[len(regions)-1] == "x", "a region without slots comes last")
 		} else {
 			require.Equal(t, topology.Home(s), m.Serving(s))
 		}

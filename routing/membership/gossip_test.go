@@ -133,11 +133,11 @@ func TestSetStateRepeatsAnUpdateThatMemberlistDrops(t *testing.T) {
 func TestSetStateChangesTheLocalMapAtOnce(t *testing.T) {
 	t.Parallel()
 	g := newLoopbackGossip(t, "a-1", func(*GossipConfig) {})
-	require.False(t, g.Map().Alive("a"))
+	require.Empty(t, g.Map().Route(0))
 	g.SetState(routing.Ready)
-	require.True(t, g.Map().Alive("a"))
+	require.NotEmpty(t, g.Map().Route(0))
 	require.NoError(t, g.Leave(t.Context()), "there is no other node to wait for")
-	require.False(t, g.Map().Alive("a"))
+	require.Empty(t, g.Map().Route(0))
 	require.Panics(t, func() { g.SetState(routing.Dead) })
 }
 

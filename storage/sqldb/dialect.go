@@ -23,16 +23,6 @@ const (
 	CockroachDB Dialect = "cockroach"
 )
 
-// ParseDialect reads a dialect's name.
-func ParseDialect(name string) (Dialect, error) {
-	switch d := Dialect(name); d {
-	case PostgreSQL, CockroachDB:
-		return d, nil
-	default:
-		return "", fmt.Errorf("dialect: want %s or %s, have %q", PostgreSQL, CockroachDB, name)
-	}
-}
-
 // Traits returns the SQL fragments, limits and settings that are specific to the database.
 func (d Dialect) Traits() *Traits {
 	if d == CockroachDB {

@@ -16,14 +16,7 @@ import (
 
 // Regions returns the topology of the test databases: eu, us and ap, each with
 // one contiguous range of slots.
-func Regions() storage.SlotRegions {
-	names := [...]string{"eu", "us", "ap"}
-	var regions storage.SlotRegions
-	for slot := range regions {
-		regions[slot] = names[slot*len(names)/len(regions)]
-	}
-	return regions
-}
+func Regions() storage.SlotRegions { return HomesOf("eu", "us", "ap") }
 
 // URL returns the URL of a fresh database with the schema and the topology. The database is
 // dropped when the test ends, even if it still has connections.
