@@ -57,7 +57,7 @@ func (t Topology) From(origin string) Topology {
 	for s := range Slots {
 		fmt.Fprintf(h, " %q", t.Home(Slot(s)))
 	}
-	t.hash = max(h.Sum64(), 1) // peers treat 0 as a missing hash
+	t.hash = max(h.Sum64(), 1) // 0 is the hash of the zero Topology
 	return t
 }
 
@@ -65,7 +65,7 @@ func (t Topology) From(origin string) Topology {
 // [Topology.From]. Only the zero Topology has the hash 0.
 func (t Topology) Hash() uint64 { return t.hash }
 
-// runEnd returns the end (exclusive) of the run of consecutive slots that begins at the slot [start] and has one
+// runEnd returns the end (exclusive) of the run of consecutive slots that begins at the slot start and has one
 // region.
 func runEnd(regions *[Slots]Region, start int) int {
 	end := start + 1

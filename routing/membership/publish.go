@@ -23,7 +23,7 @@ type snapshot struct {
 	replaced chan struct{} // closed when a newer snapshot is published
 }
 
-// update copies the current state, calls the function [change] on the copy, and stores the result as the latest
+// update copies the current state, calls the function change on the copy, and stores the result as the latest
 // snapshot.
 func (g *Gossip) update(change func(*state)) {
 	g.mu.Lock()

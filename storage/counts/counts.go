@@ -29,12 +29,12 @@ type Reader struct {
 // background loops in db.Loops.
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, db: db, texts: countSQL{text: db.SQL.Text("read_many_counter_shards")},
+		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, db: db, statement: countSQL{text: db.SQL.Text("read_many_counter_shards")},
 		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
 	}}
 	if db.FollowerPool != nil {
 		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.FollowerPool, primary: db.Primary, db: db, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
+			source: storage.Follower, pool: db.FollowerPool, primary: db.Primary, db: db, statement: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
 			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: db.Timeouts.FollowerRead, // now() was rounded to microseconds
 		}, db.Clock(), db.Heartbeat.MinAsOf)
 		r.follower.checker = r.newFollowerChecker()
@@ -114,11 +114,11 @@ func (t countSQL) arguments(args ...any) []any {
 
 // countQuery reads counter shards in one statement.
 type countQuery struct {
-	source  storage.Source
-	pool    *pgxpool.Pool
-	texts   countSQL
-	db      *sqldb.DB
-	primary *pgsession.PrimaryTracker // nil on CockroachDB
+	source    storage.Source
+	pool      *pgxpool.Pool
+	statement countSQL
+	db        *sqldb.DB
+	primary   *pgsession.PrimaryTracker // nil on CockroachDB
 	// clockUncertainty is subtracted from the query's timestamp to get the as-of. The database node that chose the
 	// timestamp may be this far ahead of another, so the as-of could otherwise claim writes that the query missed.
 	clockUncertainty time.Duration
@@ -140,10 +140,10 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 	identity = q.db.Identity() // before the query, so that counts from before a restore never get the new identity
 	if standby := q.source == storage.Follower && q.primary != nil; standby {
 		batch := &pgx.Batch{}
-		batch.Queue(q.texts.text, videos, identity).Query(scan)
+		batch.Queue(q.statement.text, videos, identity).Query(scan)
 		return identity, pgsession.Send(ctx, q.pool, batch)
 	}
-	reported, err := q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
+	reported, err := q.primary.Query(ctx, q.pool, scan, q.statement.text, q.statement.arguments(videos)...)
 	return cmp.Or(reported, identity), err
 }
 

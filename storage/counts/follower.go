@@ -128,8 +128,8 @@ type followerStatus struct {
 	asOf time.Time
 	// cause is why the follower is unhealthy.
 	cause error
-	// texts, if not nil, replaces the SQL with which requests read counts from the follower.
-	texts *countSQL
+	// statement, if not nil, replaces the SQL with which requests read counts from the follower.
+	statement *countSQL
 }
 
 // lastVideo holds the most recently requested video, if any.
@@ -148,7 +148,7 @@ func (a *lastVideo) get() storage.VideoID {
 
 func newFollower(log *zap.Logger, registerer prometheus.Registerer, s countQuery, clock *storage.Clock, bound *sqldb.MinAsOf) *follower {
 	f := &follower{query: s, clock: clock, minAsOf: bound, log: log}
-	f.status.Store(&followerStatus{texts: &s.texts})
+	f.status.Store(&followerStatus{statement: &s.statement})
 	f.metrics = newFollowerMetrics(registerer, f.lag)
 	return f
 }
@@ -163,7 +163,7 @@ func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storag
 		return nil, &FollowerError{State: status.state, Cause: status.cause}
 	}
 	q := f.query
-	q.texts = *status.texts
+	q.statement = *status.statement
 	got, err := q.read(ctx, videos)
 	return f.checkRead(ctx, got, err)
 }
@@ -228,7 +228,7 @@ func (f *follower) publish(v followerStatus) {
 	if v.asOf.IsZero() {
 		v.asOf = last.asOf
 	}
-	v.texts = cmp.Or(v.texts, last.texts)
+	v.statement = cmp.Or(v.statement, last.statement)
 	f.status.Store(&v)
 	f.metrics.setState(v.state)
 	if last.state != v.state {

@@ -120,15 +120,15 @@ type staleReadChecker struct {
 	clock     *storage.Clock // read only
 	lastVideo *lastVideo
 
-	at    time.Time // the AS OF SYSTEM TIME of the current count query; zero: the database's default
-	texts *countSQL
+	at        time.Time // the AS OF SYSTEM TIME of the current count query; zero: the database's default
+	statement *countSQL
 }
 
 // newStaleReadChecker returns a health check for CockroachDB's follower reads. Its trial reads
 // may block, so they use their own connection pool, which has a short statement timeout.
 func newStaleReadChecker(s countQuery, db *sqldb.DB, video *lastVideo) *staleReadChecker {
 	s.pool, s.timeout = db.Probes, 5*db.Timeouts.Probe // expires if the server does not even report its statement timeout
-	return &staleReadChecker{query: s, sql: db.SQL, clock: db.Clock(), lastVideo: video, texts: &s.texts}
+	return &staleReadChecker{query: s, sql: db.SQL, clock: db.Clock(), lastVideo: video, statement: &s.statement}
 }
 
 func (l *staleReadChecker) check(ctx context.Context) followerStatus {
@@ -136,12 +136,12 @@ func (l *staleReadChecker) check(ctx context.Context) followerStatus {
 	if err != nil {
 		return followerStatus{state: FollowerDown, cause: err}
 	}
-	texts, err := l.textsAt(found.at)
+	statement, err := l.statementAt(found.at)
 	if err != nil {
 		return followerStatus{state: FollowerDown, cause: err}
 	}
-	l.at, l.texts = found.at, texts
-	v := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-l.query.clockUncertainty), texts: texts}
+	l.at, l.statement = found.at, statement
+	v := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-l.query.clockUncertainty), statement: statement}
 	if !found.at.IsZero() {
 		v.state, v.cause = FollowerLagging, errReplicasBehind
 	}
@@ -151,12 +151,12 @@ func (l *staleReadChecker) check(ctx context.Context) followerStatus {
 // probe reads the counts of the most recently requested video. It uses the same query as client
 // requests, so it reads rows of every region, as they do.
 func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
-	texts, err := l.textsAt(at)
+	statement, err := l.statementAt(at)
 	if err != nil {
 		return time.Time{}, err
 	}
 	q := l.query
-	q.texts = *texts
+	q.statement = *statement
 	counts, err := q.read(ctx, []storage.VideoID{l.lastVideo.get()})
 	if err != nil {
 		return time.Time{}, err
@@ -164,15 +164,15 @@ func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, 
 	return counts[0].SnapshotTime().Add(q.clockUncertainty), nil
 }
 
-// textsAt returns the statements that read at a timestamp. It uses whole seconds to limit
+// statementAt returns the statement that reads at a timestamp. It uses whole seconds to limit
 // the number of distinct statements. The zero time selects the database's default
 // timestamp.
-func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
+func (l *staleReadChecker) statementAt(at time.Time) (*countSQL, error) {
 	switch {
 	case at.Equal(l.at):
-		return l.texts, nil
+		return l.statement, nil
 	case at.IsZero():
-		return &l.query.texts, nil
+		return &l.query.statement, nil
 	}
 	past := sqldb.Scope{Dialect: l.sql.Traits, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
 	text, err := sqldb.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql", past)

@@ -221,15 +221,15 @@ func TestStaleReadSQLUsesTimestampLiteral(t *testing.T) {
 	t.Parallel()
 	sql, err := sqldb.NewCatalog(sqldb.CockroachDB.Traits())
 	require.NoError(t, err)
-	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.Text("follow_many_counter_shards"))}}, &sqldb.DB{SQL: sql}, &lastVideo{})
+	l := newStaleReadChecker(countQuery{statement: countSQL{text: withAsOf(sql.Text("follow_many_counter_shards"))}}, &sqldb.DB{SQL: sql}, &lastVideo{})
 
-	live, err := l.textsAt(time.Time{})
+	live, err := l.statementAt(time.Time{})
 	require.NoError(t, err)
 	require.False(t, live.unprepared)
 	require.Contains(t, live.text, "AS OF SYSTEM TIME follower_read_timestamp()")
 
 	at := time.Date(2026, 11, 30, 11, 15, 7, 0, time.FixedZone("CET", 3600))
-	past, err := l.textsAt(at)
+	past, err := l.statementAt(at)
 	require.NoError(t, err)
 	require.True(t, past.unprepared)
 	require.Contains(t, past.text, "AS OF SYSTEM TIME '2026-11-30 10:15:07+00:00'")

@@ -144,8 +144,8 @@ func SQLState(err error) string {
 func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
 
 // IsStalePlacement reports whether an error can mean that a statement used an outdated
-// slot-to-region map. Either the slot has moved to another region, or a switch to a single region has
-// dropped the region column.
+// slot-to-region map. Either the slot has moved to another region, or a later plan has
+// dropped that map's region column.
 func IsStalePlacement(err error) bool {
 	return errors.Is(err, storage.ErrStaleMap) || SQLState(err) == "42703" // undefined_column
 }

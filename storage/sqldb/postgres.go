@@ -35,7 +35,10 @@ func postgreSQL() *Traits {
 	}
 }
 
-func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }
+func scanTimestamp(row pgx.Row) (t time.Time, err error) {
+	err = row.Scan(&t)
+	return t, err
+}
 
 // tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
 const tcpUserTimeout = 3 * time.Second

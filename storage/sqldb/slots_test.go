@@ -8,7 +8,7 @@ import (
 	"likewise/storage"
 )
 
-// slotCollector returns an error for invalid or incomplete rows from the database.
+// SlotCollector returns an error for invalid or incomplete rows from the database.
 func TestSlotRegionsRejectsInvalidRows(t *testing.T) {
 	t.Parallel()
 	var r SlotCollector

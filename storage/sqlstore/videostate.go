@@ -92,7 +92,7 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 // write locks first. CockroachDB can lose a lock, so there the function also updates the heads.
 // Then a write that has lost its lock cannot commit afterwards.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
-	texts, by := s.SQL.ForSlots(slots...)
+	texts, placement := s.SQL.ForSlots(slots...)
 	locked := 0
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Traits.Begin)
@@ -105,7 +105,7 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	if err == nil && locked != len(slots) {
 		err = storage.ErrStaleMap
 	}
-	if sqldb.IsStalePlacement(err) && s.SQL.Invalidate(by) {
+	if sqldb.IsStalePlacement(err) && s.SQL.Invalidate(placement) {
 		return &stalePlacementError{err}
 	}
 	return err

@@ -33,7 +33,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	var locked, found int
 	batch := &pgx.Batch{}
 	batch.Queue(a.db.SQL.Traits.Begin)
-	texts, by := a.db.SQL.ForSlots(slots...)
+	texts, placement := a.db.SQL.ForSlots(slots...)
 	if guard.LookUpUnderLock {
 		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
 		batch.Queue(texts[sqldb.TouchHeads], slots)
@@ -47,7 +47,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 		err = storage.ErrStaleMap
 	}
 	if sqldb.IsStalePlacement(err) {
-		a.db.SQL.Invalidate(by) // rows have moved between regions, so the next look-up must not filter by region
+		a.db.SQL.Invalidate(placement) // rows have moved between regions, so the next look-up must not filter by region
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)

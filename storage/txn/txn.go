@@ -35,12 +35,12 @@ func NewRunner(db *sqldb.DB, keyLifetime time.Duration, coldSlot func(storage.Sl
 }
 
 // counterSlots returns a function that chooses the counter shard of a new reaction. A rarely written video
-// uses a shard in the region that stores the reaction, so that the transaction commits in one region. The
-// argument by maps slots to regions; if it is nil, the function given to NewRunner chooses that shard.
-func (a *Runner) counterSlots(by *sqldb.Placement, async map[storage.Slot]bool) func(storage.VideoID, storage.Slot) storage.Slot {
+// uses a shard in the region that stores the reaction, so that the transaction commits in one region. If
+// placement is nil, the function given to NewRunner chooses that shard.
+func (a *Runner) counterSlots(placement *sqldb.Placement, async map[storage.Slot]bool) func(storage.VideoID, storage.Slot) storage.Slot {
 	cold := a.coldSlot
-	if by != nil {
-		cold = by.LowestSlot
+	if placement != nil {
+		cold = placement.LowestSlot
 	}
 	return func(video storage.VideoID, slot storage.Slot) storage.Slot {
 		if async[slot] { // a background job counts this slot's changes in bulk, so even a busy video needs no extra shards
@@ -116,17 +116,17 @@ func (a *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(
 // runOn runs the transaction on a connection.
 func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.Set, stillWaiting func(int) bool) (*Attempt, *Error) {
 	keys := newLookupKeys(sets)
-	texts, by := a.db.SQL.ForSlots(keys.slots...)
+	texts, placement := a.db.SQL.ForSlots(keys.slots...)
 	snap, err := a.lockAndRead(ctx, conn, texts, keys)
 	if err != nil {
-		return nil, a.newError(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, by, nil)
+		return nil, a.newError(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, placement, nil)
 	}
-	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async))}
+	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(placement, snap.async))}
 	att.shards = make(map[storage.ShardKey]storage.CounterShard, len(att.Plan.deltas))
 	att.replies = att.Plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {
-		return nil, a.newError(fmt.Errorf("write and commit: %w", err), at, by, att)
+		return nil, a.newError(fmt.Errorf("write and commit: %w", err), at, placement, att)
 	}
 	a.db.Clock().Observe(att.committedAt)
 	// On PostgreSQL an import marks no video as hot. It runs only two transactions at once, so more counter shards would only add work.
@@ -136,12 +136,12 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	return att, nil
 }
 
-// newError classifies a transaction's error. by is the cached slot-to-region map from which the SQL
+// newError classifies a transaction's error. placement is the cached slot-to-region map from which the SQL
 // took its region filters. If rows have moved since, newError invalidates the map and marks the
 // transaction for a retry without those filters.
-func (a *Runner) newError(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
+func (a *Runner) newError(err error, at sqldb.Stage, placement *sqldb.Placement, att *Attempt) *Error {
 	f := &Error{Class: sqldb.Classify(err, at), Err: err, Attempt: att}
-	if f.Class == sqldb.Broken && sqldb.IsStalePlacement(err) && a.db.SQL.Invalidate(by) {
+	if f.Class == sqldb.Broken && sqldb.IsStalePlacement(err) && a.db.SQL.Invalidate(placement) {
 		f.Class = sqldb.Restart
 	}
 	return f
