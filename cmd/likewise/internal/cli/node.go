@@ -209,6 +209,7 @@ func (n *Node) explainNoReply(err error) error {
 // describeDetails describes the error details on which an operator can act, and adds the request id of a node's failure.
 func describeDetails(failed *connect.Error) string {
 	var text strings.Builder
+	var notes []string
 	for _, detail := range failed.Details() {
 		value, _ := detail.Value() // nil for a detail of a newer node
 		switch m := value.(type) {
@@ -224,12 +225,15 @@ func describeDetails(failed *connect.Error) string {
 			fmt.Fprintf(&text, "; --from %s gives the changes that remain", m.GetOldestTime().AsTime().Format(time.RFC3339Nano))
 		case *likewisev1.CursorRewound:
 			fmt.Fprintf(&text, "; continue with --from %s", m.GetAsOf().AsTime().Format(time.RFC3339Nano))
-		case *likewisev1.RetryAfter:
-			fmt.Fprintf(&text, "; try again in %s", m.GetDelay().AsDuration())
+		case *likewisev1.RetryAfter: // the message already advises a retry
+			notes = append(notes, fmt.Sprint("wait ", m.GetDelay().AsDuration()))
 		}
 	}
 	if id := failed.Meta().Get("Likewise-Request-Id"); id != "" && StatusOfCode(failed.Code()) == StatusFailed {
-		fmt.Fprintf(&text, " (request id %s)", id)
+		notes = append(notes, "request id "+id)
+	}
+	if len(notes) > 0 {
+		fmt.Fprintf(&text, " (%s)", strings.Join(notes, ", "))
 	}
 	return text.String()
 }
