@@ -38,6 +38,15 @@ func Plural[N int | int64](n N, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
+// WithCommas formats a number with thousands separators.
+func WithCommas[T ~int | ~int64](n T) string {
+	text := strconv.FormatInt(int64(n), 10)
+	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
 // FormatID returns a video id for a terminal. It quotes an id that has a space, a quotation mark or an invisible
 // character. Users choose ids, and a character such as U+202E would reverse the rest of the line.
 func FormatID[ID ~string](id ID) string {

@@ -40,7 +40,7 @@ type user struct {
 
 // newUsers creates n users. It calls nextVideo once for each user, to choose the video that the user reacts to.
 func (r *run) newUsers(n int, nextVideo func() storage.VideoID) (users []user, err error) {
-	r.logf("signing tokens for %s users", groupDigits(int64(n)))
+	r.logf("signing tokens for %s users", cli.WithCommas(n))
 	users = make([]user, n)
 	var signers errgroup.Group
 	signers.SetLimit(runtime.GOMAXPROCS(0))

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"text/tabwriter"
 	"time"
 
@@ -159,32 +158,23 @@ func (r result) print(w io.Writer) error {
 	fmt.Fprintln(table, "\tcalls/s\tp50 ms\tp99 ms\trefused\tunsent\tCPU µs/call: generator\tnodes\tdatabase")
 	for _, m := range append([]measurement{r.measurement}, r.Compared...) {
 		fmt.Fprintf(table, "%s\t%s\t%.2f\t%.2f\t%d\t%d\t%.1f\t%.1f\t%.1f\n",
-			m.Name, groupDigits(int64(m.perSecond())), m.P50, m.P99, m.Refused, m.Unsent, m.GeneratorCPU, m.ServerCPU, m.DatabaseCPU)
+			m.Name, cli.WithCommas(int64(m.perSecond())), m.P50, m.P99, m.Refused, m.Unsent, m.GeneratorCPU, m.ServerCPU, m.DatabaseCPU)
 	}
 	fmt.Fprintln(table)
 	for _, name := range slices.Sorted(maps.Keys(r.Ratios)) {
 		fmt.Fprintf(table, "%s\t%.2f\n", name, r.Ratios[name])
 	}
 	if r.PeakPerSecond > 0 {
-		fmt.Fprintf(table, "peak\t%s calls/s\n", groupDigits(int64(r.PeakPerSecond)))
+		fmt.Fprintf(table, "peak\t%s calls/s\n", cli.WithCommas(int64(r.PeakPerSecond)))
 	}
 	if rates, ok := r.Spread["per_second"]; ok {
-		fmt.Fprintf(table, "%d runs\t%s to %s calls/s\n", r.Runs, groupDigits(int64(rates.Min)), groupDigits(int64(rates.Max)))
+		fmt.Fprintf(table, "%d runs\t%s to %s calls/s\n", r.Runs, cli.WithCommas(int64(rates.Min)), cli.WithCommas(int64(rates.Max)))
 	}
-	fmt.Fprintf(table, "writes\t%s acknowledged, %d with unknown outcome, %d lost, drift %d\n", groupDigits(r.Acknowledged), r.Unknown, r.Lost, r.Drift)
+	fmt.Fprintf(table, "writes\t%s acknowledged, %d with unknown outcome, %d lost, drift %d\n", cli.WithCommas(r.Acknowledged), r.Unknown, r.Lost, r.Drift)
 	for _, detail := range r.Details {
 		fmt.Fprintf(table, "WRONG\t%s\n", detail)
 	}
 	return table.Flush()
-}
-
-// groupDigits formats a number that is not negative, as in "1,234,567".
-func groupDigits(n int64) string {
-	digits := strconv.FormatInt(n, 10)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
 }
 
 // round rounds to three decimals.

@@ -45,7 +45,7 @@ func execute(ctx context.Context, std cli.Streams, flags *commonFlags, workload 
 	b := &benchmark{flags: flags, std: std}
 	results, err := b.runAll(ctx, workload)
 	if ctx.Err() != nil {
-		b.logf("interrupted after %s calls and %d of %d runs", groupDigits(b.calls.Load()), len(results), flags.Runs)
+		b.logf("interrupted after %s calls and %d of %d runs", cli.WithCommas(b.calls.Load()), len(results), flags.Runs)
 	}
 	if len(results) == 0 {
 		return err

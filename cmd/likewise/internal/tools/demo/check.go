@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/cmd/likewise/internal/tools/lab"
 	"likewise/cmd/likewise/internal/tools/naive"
 	"likewise/deploy/local/workload"
@@ -74,7 +75,7 @@ func (t *trafficRun) checkReactions(ctx context.Context, ops []workload.Op, r *r
 		return err
 	}
 	keys := workload.Keys(ops)
-	t.logf("reading %s reactions back", withCommas(len(keys)))
+	t.logf("reading %s reactions back", cli.WithCommas(len(keys)))
 	final, err := t.workload.History().ReadBack(ctx, t.nodeClients(), userToken, keys)
 	if err != nil {
 		return err
@@ -109,7 +110,7 @@ func withoutDeletedVideos(ctx context.Context, readShards readShardsFunc, ops []
 
 // checkCounts compares each node's counts with a recount, and counts the repairs.
 func (t *trafficRun) checkCounts(ctx context.Context, videos []storage.VideoID, r *result) error {
-	t.logf("comparing each node's counts of %s videos with a recount", withCommas(len(videos)))
+	t.logf("comparing each node's counts of %s videos with a recount", cli.WithCommas(len(videos)))
 	verifier := verify.Verifier{Store: t.store, Nodes: t.nodeClients(), WritesStopped: true}
 	report, err := verifier.Videos(ctx, videos)
 	if err != nil {

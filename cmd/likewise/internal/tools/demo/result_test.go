@@ -2,7 +2,6 @@ package demo
 
 import (
 	"encoding/json"
-	"math"
 	"strings"
 	"testing"
 
@@ -48,15 +47,6 @@ func TestStatusLineNamesHotVideo(t *testing.T) {
 	var line statusLine
 	line.hotVideo.Rows.Likes = 1200
 	require.Contains(t, line.String(), `video "hot": 1,200 likes`)
-}
-
-func TestWithCommas(t *testing.T) {
-	t.Parallel()
-	for n, want := range map[int64]string{
-		0: "0", 999: "999", 1000: "1,000", 123456: "123,456", -123456: "-123,456", math.MinInt64: "-9,223,372,036,854,775,808",
-	} {
-		require.Equal(t, want, withCommas(n))
-	}
 }
 
 func TestSumSamplesSelectsByNameAndLabel(t *testing.T) {

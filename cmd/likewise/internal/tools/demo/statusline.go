@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/workload"
 	"likewise/regions/verify"
 	"likewise/storage"
@@ -44,6 +45,6 @@ func (t *trafficRun) updateStatusLine(ctx context.Context) {
 func (l statusLine) String() string {
 	rows, drift := l.hotVideo.Rows, verify.Row{Stored: l.hotVideo.Stored, Recount: l.hotVideo.Rows}.Drift()
 	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  video %q: %s likes, %s dislikes, drift %d",
-		withCommas(l.total.Acknowledged), l.lastSecond.Acknowledged, milliseconds(l.lastSecond.SetP50), milliseconds(l.lastSecond.SetP99),
-		withCommas(l.forwarded), workload.HotVideo, withCommas(rows.Likes), withCommas(rows.Dislikes), drift)
+		cli.WithCommas(l.total.Acknowledged), l.lastSecond.Acknowledged, milliseconds(l.lastSecond.SetP50), milliseconds(l.lastSecond.SetP99),
+		cli.WithCommas(l.forwarded), workload.HotVideo, cli.WithCommas(rows.Likes), cli.WithCommas(rows.Dislikes), drift)
 }
