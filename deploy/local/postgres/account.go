@@ -55,7 +55,7 @@ func newAccount(u *user.User) (account, error) {
 	return account{name: u.Username, credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// own makes the account the owner of the file at path. The parameter [chown] is [os.Chown] or [os.Root.Chown].
+// own makes the account the owner of the file at path. The parameter chown is [os.Chown] or [os.Root.Chown].
 func (a account) own(chown func(path string, uid, gid int) error, path string) error {
 	if a.credential == nil {
 		return nil

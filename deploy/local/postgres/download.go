@@ -85,7 +85,7 @@ func unpack(repository, staging, target string) error {
 		Port(0).
 		Logger(io.Discard)).Start()
 	// startErr is never nil, because the data path is invalid on purpose. To learn whether the download worked, check
-	// for the folder [runtime], which the library creates only after it has unpacked the whole archive.
+	// for the folder runtime, which the library creates only after it has unpacked the whole archive.
 	if _, err := os.Stat(runtime); err != nil {
 		return startErr
 	}

@@ -69,7 +69,7 @@ func (d *tempDir) remove() error {
 }
 
 // removeAbandoned cleans up after tests and demos that were killed. It finds their temporary folders in the folder
-// [parent], stops any PostgreSQL server that still runs there, and removes these temporary folders. It skips the
+// parent, stops any PostgreSQL server that still runs there, and removes these temporary folders. It skips the
 // folders of other users. It ignores errors, because the next call tries again.
 func removeAbandoned(ctx context.Context, parent string) {
 	paths, _ := filepath.Glob(filepath.Join(parent, tempPrefix+"*"))

@@ -88,7 +88,7 @@ func (g *generator) toggledStep() step {
 }
 
 // countReadStep returns an action that reads a video's counts. The read sometimes carries the consistency token of an
-// earlier Set. In that case it reads the video that the Set wrote, and ignores the parameter [video].
+// earlier Set. In that case it reads the video that the Set wrote, and ignores the parameter video.
 func (g *generator) countReadStep(video storage.VideoID) step {
 	req := &countRequest{user: g.anyUser(), region: g.home}
 	switch {

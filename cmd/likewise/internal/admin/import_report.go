@@ -26,21 +26,21 @@ type importReport struct {
 // firstLines holds the writes with the lowest line numbers, sorted.
 type firstLines []transfer.Write
 
-func (f firstLines) with(o transfer.Write) firstLines {
-	i, _ := slices.BinarySearchFunc(f, o.Line, func(kept transfer.Write, line int) int { return kept.Line - line })
-	return slices.Insert(f, i, o)[:min(len(f)+1, shownLines)]
+func (f firstLines) with(write transfer.Write) firstLines {
+	i, _ := slices.BinarySearchFunc(f, write.Line, func(kept transfer.Write, line int) int { return kept.Line - line })
+	return slices.Insert(f, i, write)[:min(len(f)+1, shownLines)]
 }
 
-func (r *importReport) add(o transfer.Write) {
-	r.first = r.first.with(o)
-	r.desired[o.Set.Desired]++
+func (r *importReport) add(write transfer.Write) {
+	r.first = r.first.with(write)
+	r.desired[write.Set.Desired]++
 	switch {
-	case o.Lost():
-		r.lost = r.lost.with(o)
-	case o.Previous == o.Stored:
-	case o.Previous == storage.None:
+	case write.Lost():
+		r.lost = r.lost.with(write)
+	case write.Previous == write.Stored:
+	case write.Previous == storage.None:
 		r.added++
-	case o.Stored == storage.None:
+	case write.Stored == storage.None:
 		r.removed++
 	default:
 		r.switched++
@@ -56,8 +56,8 @@ func (c *Import) printReport(std cli.Streams, report *importReport, summary tran
 	if summary.Lost == 0 {
 		return
 	}
-	for _, o := range report.lost {
-		fmt.Fprintf(std.Err, "line %d: the file has %s, but the stored %s stays\n", o.Line, o.Set.Desired, o.Stored)
+	for _, write := range report.lost {
+		fmt.Fprintf(std.Err, "line %d: the file has %s, but the stored %s stays\n", write.Line, write.Set.Desired, write.Stored)
 	}
 	reason := "a different stored reaction that is as new or newer; --overwrite lets the file win"
 	if c.Overwrite {
@@ -72,12 +72,12 @@ func (r *importReport) printPreview(w io.Writer) {
 	}
 	table := newTable(w)
 	fmt.Fprintln(table, "LINE\tUSER\tVIDEO\tREACTION\tTIME\tSTORED\tAFTERWARDS")
-	for _, o := range r.first {
+	for _, write := range r.first {
 		at := "-"
-		if o.Set.ImportedTime.Unix() > 0 {
-			at = o.Set.ImportedTime.UTC().Format(time.RFC3339)
+		if write.Set.ImportedTime.Unix() > 0 {
+			at = write.Set.ImportedTime.UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", o.Line, cli.FormatID(storage.DecodeUserID(o.Set.User)), cli.FormatID(o.Set.Video), o.Set.Desired, at, o.Previous, o.Stored)
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", write.Line, cli.FormatID(storage.DecodeUserID(write.Set.User)), cli.FormatID(write.Set.Video), write.Set.Desired, at, write.Previous, write.Stored)
 	}
 	_ = table.Flush() // a failed write to a terminal cannot be reported
 	fmt.Fprintf(w, "\nread: %d LIKE, %d DISLIKE, %d NONE\n", r.desired[storage.Like], r.desired[storage.Dislike], r.desired[storage.None])

@@ -20,7 +20,7 @@ import (
 const (
 	// callTimeout is longer than the longest deadline of a node.
 	callTimeout = 35 * time.Second
-	// maxIdleTime is how long an unused connection is kept. A node closes an idle connection after two minutes.
+	// maxIdleTime is how long an unused connection is kept. It is shorter than serve's default --idle-timeout.
 	maxIdleTime = time.Minute
 )
 

@@ -111,7 +111,7 @@ func (r result) writeFreshness(w io.Writer) {
 	if len(r.Freshness) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n  Counts in\tp99 delay of a local write\tof a remote write\treads from the follower\tfrom the writer\n")
+	fmt.Fprintf(w, "\n  Counts in\tp99 delay of a local write\tof a remote write\treads from the follower\tfrom the primary\n")
 	for _, region := range slices.Sorted(maps.Keys(r.Freshness)) {
 		delay, reads := r.Freshness[region], r.Sources[region]
 		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\n", region, formatDelay(delay.SameRegion), formatDelay(delay.OtherRegions), cli.WithCommas(reads.Follower), cli.WithCommas(reads.Primary))
