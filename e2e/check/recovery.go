@@ -11,10 +11,8 @@ import (
 // OpSample holds the timing and the success of one operation. Recovery times are computed from samples.
 type OpSample struct {
 	Client int
-	Region string // the region that the client sent the operation to
-	// IsCountRead is true for a read of a video's counts, and false for a Set or Get of a user's reaction.
-	IsCountRead bool
-	Key         workload.Key // a count read sets only Key.Video
+	Region string       // the region that the client sent the operation to
+	Key    workload.Key // a count read sets only Key.Video
 	// Call and Return are the times since the history began.
 	Call, Return time.Duration
 	// Served is true if the service acknowledged or rejected the operation.
@@ -34,7 +32,7 @@ func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 	for _, r := range reads {
 		if !r.InSetReply && (r.Outcome == workload.OK || r.MustSucceed()) {
 			samples = append(samples, OpSample{
-				Client: r.Client, Region: r.Region, IsCountRead: true, Key: workload.Key{Video: r.Video}, Call: r.Call, Return: r.Return, Served: r.Outcome == workload.OK,
+				Client: r.Client, Region: r.Region, Key: workload.Key{Video: r.Video}, Call: r.Call, Return: r.Return, Served: r.Outcome == workload.OK,
 			})
 		}
 	}

@@ -53,9 +53,6 @@ func (p *Proxy) Arm(f Fault) *ArmedFault {
 	return a
 }
 
-// Fault returns the fault that was armed.
-func (a *ArmedFault) Fault() Fault { return a.fault }
-
 // Triggered returns a channel that is closed when the fault has taken effect. [Delay] takes effect
 // at the first delayed message, and [Refuse] at the first refused connection.
 func (a *ArmedFault) Triggered() <-chan struct{} { return a.triggered }
