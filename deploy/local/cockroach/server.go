@@ -144,9 +144,6 @@ func (s *Server) urlAt(database string, gateways ...gateway) string {
 	return u.String()
 }
 
-// Regions returns the regions in which Start started nodes.
-func (s *Server) Regions() []string { return slices.Clone(s.options.Regions) }
-
 // Describe returns a short description without secrets, such as "CockroachDB v25.4.1, 9 nodes in eu, us, ap, started here".
 func (s *Server) Describe() string {
 	regions := strings.Join(s.options.Regions, ", ")
