@@ -79,7 +79,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 // or invalid token gives an *UnauthenticatedError. A token that needs keys that the node has not yet loaded gives
 // ErrKeysUnavailable.
 //
-// If the token names an unknown key, Identify waits up to Config.JWKSTimeout for a reload of the
+// If the token names an unknown key, Identify waits up to fetchTimeout for a reload of the
 // key sets. If ctx ends during that wait, the error wraps ctx.Err().
 func (a *Authenticator) Identify(ctx context.Context, header http.Header) (Caller, error) {
 	token, err := bearerToken(header)

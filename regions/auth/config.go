@@ -47,12 +47,6 @@ type Config struct {
 	// JWKSRefresh is the time between two fetches of JWKSURL, ± 10 %. A revoked key stays
 	// valid until the next fetch. Default 5 min.
 	JWKSRefresh time.Duration
-	// JWKSCooldown is the minimum time between two fetches of JWKSURL. A failed fetch and a token with an unknown key
-	// each cause an early fetch, and the cooldown limits their rate. Default 10 s, or JWKSRefresh if that is shorter.
-	JWKSCooldown time.Duration
-	// JWKSTimeout is the timeout of one fetch of JWKSURL. It is also the longest time that a request waits for a reload
-	// of the keys, if its token names an unknown key. Default 5 s.
-	JWKSTimeout time.Duration
 
 	// Issuer is the value that the claim "iss" must have in every token, whether Secret or a public key verifies the
 	// token. If Issuer is empty, the claim is not checked. Issuer, Audience and UserClaim do not apply to visitors.
@@ -74,8 +68,6 @@ func (c Config) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
 
 func (c Config) withDefaults() Config {
 	c.JWKSRefresh = cmp.Or(c.JWKSRefresh, 5*time.Minute)
-	c.JWKSCooldown = cmp.Or(c.JWKSCooldown, min(10*time.Second, c.JWKSRefresh))
-	c.JWKSTimeout = cmp.Or(c.JWKSTimeout, 5*time.Second)
 	c.UserClaim = cmp.Or(c.UserClaim, "sub")
 	c.Leeway = cmp.Or(c.Leeway, 30*time.Second)
 	if len(c.Algorithms) == 0 {
@@ -118,9 +110,6 @@ func (c Config) Validate() error {
 	if err := validateKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
 		errs = append(errs, fmt.Errorf("--jwks-url: %w", err))
 	}
-	if c.JWKSRefresh < c.JWKSCooldown {
-		errs = append(errs, fmt.Errorf("--jwks-refresh: want at least Auth.JWKSCooldown (%s), have %s", c.JWKSCooldown, c.JWKSRefresh))
-	}
 	if slices.Contains(c.Audience, "") {
 		errs = append(errs, errors.New("--jwt-audience: want names, have an empty one"))
 	}
@@ -130,19 +119,10 @@ func (c Config) Validate() error {
 	if c.Leeway < 0 {
 		errs = append(errs, fmt.Errorf("--jwt-leeway: want 0 or more, have %s", c.Leeway))
 	}
-	return errors.Join(append(errs,
-		c.validateAlgorithms(),
-		positive("--jwks-refresh", c.JWKSRefresh),
-		positive("Auth.JWKSCooldown", c.JWKSCooldown),
-		positive("Auth.JWKSTimeout", c.JWKSTimeout),
-	)...)
-}
-
-func positive(field string, d time.Duration) error {
-	if d > 0 {
-		return nil
+	if c.JWKSRefresh < 0 {
+		errs = append(errs, fmt.Errorf("--jwks-refresh: want more than 0, have %s", c.JWKSRefresh))
 	}
-	return fmt.Errorf("%s: want more than 0, have %s", field, d)
+	return errors.Join(append(errs, c.validateAlgorithms())...)
 }
 
 // validateAlgorithms checks that each entry of c.Algorithms has a key: Secret for HS256, a key set for the others. It

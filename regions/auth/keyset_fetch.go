@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"time"
 )
 
 const (
@@ -51,14 +50,14 @@ func newKeyTransport() *http.Transport {
 
 // urlReader returns a function that fetches a key set from a URL. The function follows no redirect:
 // an attacker who can redirect the request could supply keys and forge tokens.
-func urlReader(transport *http.Transport, rawURL string, timeout time.Duration) func(context.Context) ([]byte, error) {
+func urlReader(transport *http.Transport, rawURL string) func(context.Context) ([]byte, error) {
 	client := &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	errTimeout := fmt.Errorf("the fetch took longer than %s", timeout)
+	errTimeout := fmt.Errorf("the fetch took longer than %s", fetchTimeout)
 	return func(ctx context.Context) ([]byte, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
+		ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, errTimeout)
 		defer cancel()
 		document, err := fetch(ctx, client, rawURL)
 		if err != nil && ctx.Err() != nil {

@@ -18,8 +18,15 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// A file is cheap to read, so it is reloaded more often than a URL.
 const (
+	// urlCooldown is the minimum time between two fetches of Config.JWKSURL. A failed fetch and a token with an unknown
+	// key each cause an early fetch, and the cooldown limits their rate.
+	urlCooldown = 10 * time.Second
+	// fetchTimeout limits one fetch of Config.JWKSURL. It is also the longest time that a request waits for a reload of
+	// the keys, if its token names an unknown key.
+	fetchTimeout = 5 * time.Second
+
+	// A file is cheap to read, so it is reloaded more often than a URL.
 	fileRefresh  = 5 * time.Second
 	fileCooldown = time.Second
 )
@@ -30,7 +37,6 @@ var errNoUsableKeys = errors.New("no key of the set can verify tokens: want sign
 type keyring struct {
 	sources   []*keySource
 	transport *http.Transport
-	timeout   time.Duration // how long a request waits for a reload
 	loads     *prometheus.CounterVec
 
 	ctx  context.Context //nolint:containedctx // requests share a reload, so a reload ends with Run and not with a request
@@ -66,7 +72,7 @@ type keySource struct {
 }
 
 func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring {
-	r := &keyring{transport: newKeyTransport(), timeout: cfg.JWKSTimeout}
+	r := &keyring{transport: newKeyTransport()}
 	r.ctx, r.stop = context.WithCancel(context.Background()) //nolint:forbidigo // Run cancels it
 	r.current.Store(&keySet{incomplete: cfg.hasKeySet()})
 	r.loads = promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
@@ -76,13 +82,13 @@ func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring
 	if cfg.JWKSFile != "" {
 		r.sources = append(r.sources, &keySource{
 			required: true, kind: "file", location: cfg.JWKSFile, read: fileReader(cfg.JWKSFile),
-			interval: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSCooldown),
+			interval: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSRefresh),
 		})
 	}
 	if cfg.JWKSURL != "" {
 		r.sources = append(r.sources, &keySource{
-			kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL, cfg.JWKSTimeout),
-			interval: cfg.JWKSRefresh, cooldown: cfg.JWKSCooldown,
+			kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL),
+			interval: cfg.JWKSRefresh, cooldown: min(urlCooldown, cfg.JWKSRefresh),
 		})
 	}
 	for _, s := range r.sources {
@@ -151,13 +157,13 @@ func (r *keyring) verify(ctx context.Context, method jwt.SigningMethod, token si
 	return after, after.verify(method, token)
 }
 
-// reload refreshes all sources concurrently, and waits up to r.timeout for them. It fails only if ctx ends first.
+// reload refreshes all sources concurrently, and waits up to fetchTimeout for them. It fails only if ctx ends first.
 func (r *keyring) reload(ctx context.Context) error {
 	var loads []<-chan singleflight.Result
 	for _, s := range r.sources {
 		loads = append(loads, s.refresh())
 	}
-	timeout := time.After(r.timeout)
+	timeout := time.After(fetchTimeout)
 	for _, load := range loads {
 		select {
 		case <-load:

@@ -178,8 +178,8 @@ func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 
 func TestNewReportsEachInvalidConfigField(t *testing.T) {
 	t.Parallel()
-	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, Loads: -1, ReplyTimeout: -1}, nil, nil, nil)
-	for _, field := range []string{"--counts-videos", "--counts-refresh", "--counts-max-age", "--counts-max-stale", "LoadTimeout", "Loads", "ReplyTimeout"} {
+	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, ReplyTimeout: -1}, nil, nil, nil)
+	for _, field := range []string{"--counts-videos", "--counts-refresh", "--counts-max-age", "--counts-max-stale", "LoadTimeout", "ReplyTimeout"} {
 		require.ErrorContains(t, err, field+":")
 	}
 }

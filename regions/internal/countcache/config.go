@@ -26,9 +26,6 @@ type Config struct {
 	// LoadTimeout limits one query on the primary. A query on the follower gets half of this
 	// time. Default 2 s.
 	LoadTimeout time.Duration
-	// Loads is the maximum number of concurrent queries on each source. The limit leaves
-	// database connections free for other reads. Default 6.
-	Loads int
 	// ReplyTimeout limits how long the reply to a write waits for counts. Default 250 ms.
 	ReplyTimeout time.Duration
 }
@@ -39,7 +36,6 @@ func (c Config) withDefaults() Config {
 	c.MaxAge = cmp.Or(c.MaxAge, 2*time.Second)
 	c.MaxStale = cmp.Or(c.MaxStale, 60*time.Second)
 	c.LoadTimeout = cmp.Or(c.LoadTimeout, 2*time.Second)
-	c.Loads = cmp.Or(c.Loads, 6)
 	c.ReplyTimeout = cmp.Or(c.ReplyTimeout, 250*time.Millisecond)
 	return c
 }
@@ -60,7 +56,6 @@ func (c Config) Validate() error {
 		positive("--counts-max-age", c.MaxAge),
 		maxStaleErr,
 		positive("Counts.LoadTimeout", c.LoadTimeout),
-		positive("Counts.Loads", c.Loads),
 		positive("Counts.ReplyTimeout", c.ReplyTimeout),
 	)
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// maxBatch is the maximum number of videos in one query.
 	maxBatch = 500
+	// maxQueries limits the concurrent queries on each source, and so leaves database connections free for other reads.
+	maxQueries = 6
 	// minBatchDelay and maxBatchDelay bound the delay between the starts of two queries on a busy source. The
 	// loads that are queued during the delay share the next query.
 	minBatchDelay = 5 * time.Millisecond
@@ -96,7 +98,7 @@ func (c *Cache) dispatchLocked(s *source) {
 		c.failQueuedLocked(s, len(s.queue), storage.ErrClosing)
 	}
 	c.failQueuedLocked(s, s.expired(), errLoadTimeout)
-	if len(s.queue) == 0 || s.inFlight == c.cfg.Loads {
+	if len(s.queue) == 0 || s.inFlight == maxQueries {
 		return // the end of a query dispatches again
 	}
 	if s.untilNextQuery() <= 0 {

@@ -122,13 +122,13 @@ func TestQueuedLoadsAreCombinedIntoBatchQueries(t *testing.T) {
 	})
 }
 
-// Queries to one database server must run concurrently, up to Config.Loads. With only one query at a time, a
+// Queries to one database server must run concurrently, up to maxQueries. With only one query at a time, a
 // read would wait for two round trips: the running query's and then its own.
 func TestQueriesOverlapUpToLimit(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 150*ms)
 		wait := f.getConcurrently(200, minBatchDelay+ms)
-		require.Len(t, f.db.queriesOn(storage.Follower), f.cfg.Loads, "no query has ended yet")
+		require.Len(t, f.db.queriesOn(storage.Follower), maxQueries, "no query has ended yet")
 		wait()
 	})
 }
@@ -160,11 +160,11 @@ func TestBatchDelayEqualsLastQueryDurationWithinLimits(t *testing.T) {
 func TestLoadsThatTimeOutInQueueAreNotSentToDatabase(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setFault(storage.Follower, hang)
-		for _, video := range videoIDs(3 * f.cfg.Loads * maxBatch) {
+		for _, video := range videoIDs(3 * maxQueries * maxBatch) {
 			f.Prefetch(video)
 		}
 		advance(4 * f.cfg.LoadTimeout)
-		require.Len(t, f.db.queriesOn(storage.Follower), f.cfg.Loads+1, "one more query starts when the first query times out")
+		require.Len(t, f.db.queriesOn(storage.Follower), maxQueries+1, "one more query starts when the first query times out")
 		require.Empty(t, f.pinned)
 	})
 }
