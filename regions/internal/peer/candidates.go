@@ -35,7 +35,7 @@ type candidates struct {
 	routes *routing.Map
 
 	tried       []string         // names of nodes
-	unavailable []routing.Region // the region of each tried node that could not reach its database
+	unavailable []routing.Region // the region of each tried node whose database was unavailable
 	unanswered  int              // the number of tried nodes that did not answer
 	refreshed   bool             // the call has reloaded the topology
 }
@@ -95,7 +95,7 @@ func (c *candidates) regionUnavailable(region routing.Region) bool {
 }
 
 // failover reports whether a write should go to another node after the given node has rejected it. That is the
-// case only if the given node cannot reach its database, and the write has attempts left.
+// case only if the given node's database is unavailable, and the write has attempts left.
 func (c *candidates) failover(node routing.Node, rejection error) bool {
 	if _, unavailable := errors.AsType[*storage.UnavailableError](rejection); !unavailable {
 		return false

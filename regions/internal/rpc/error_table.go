@@ -149,7 +149,7 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 	},
 	{
 		ProblemUnavailable,
-		"the database cannot be reached, nothing was changed; retry later",
+		"the database is unavailable, nothing was changed; retry later",
 		withDetail(
 			func(e *storage.UnavailableError) *likewisev1.RetryAfter { return retryAfter(e.RetryAfter) },
 			func(d *likewisev1.RetryAfter) error {

@@ -126,6 +126,14 @@ func TestToConnectMapsEachErrorToCodeStatusAndDetail(t *testing.T) {
 	}
 }
 
+// A database that denies a privilege is reachable, and a panic can follow a commit.
+func TestToConnectGuessesNoCauseAndNoOutcome(t *testing.T) {
+	t.Parallel()
+	denied := &storage.UnavailableError{Cause: errors.New("permission denied for table slots (SQLSTATE 42501)")}
+	require.Contains(t, ToConnect(denied).Message(), "the database is unavailable")
+	require.Contains(t, ToConnect(ErrPanic).Message(), "may or may not have been applied")
+}
+
 func TestToConnectSetsHeaders(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]http.Header{

@@ -107,7 +107,7 @@ func ToConnect(err error) *connect.Error {
 			return public
 		}
 	}
-	return NewError(ProblemInternal, "internal error; nothing is known to have happened")
+	return NewError(ProblemInternal, "internal error; a write may or may not have been applied")
 }
 
 // publicError is like ToConnect, but uses connect.CodeCanceled for every error once ctx is canceled. The error

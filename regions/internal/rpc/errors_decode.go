@@ -19,7 +19,7 @@ var ErrPeerTimeout = errors.New("the peer ran out of time, and changed nothing")
 // log.
 var (
 	errPeerFailed      = &NothingChangedError{errors.New("the peer failed, and changed nothing")}
-	errPeerUnavailable = errors.New("the peer cannot reach the database")
+	errPeerUnavailable = errors.New("the peer's database is unavailable")
 	errPeerUnknown     = fmt.Errorf("%w: reported by the peer, which logs the cause", storage.ErrOutcomeUnknown)
 )
 
