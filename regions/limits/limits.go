@@ -150,7 +150,7 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, string(set.User), set, commit)
 	}
-	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // a marked write needs the wait time too
+	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // also if OverLimit is set, to get RetryAfter
 	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
 	result, err := l.committing.admit(ctx, string(set.User), set, commit)
 	reaction.refundIfUnused(result.Used.Reaction, err)

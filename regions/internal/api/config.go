@@ -38,7 +38,7 @@ type Config struct {
 	// Registerer receives the metrics. It may be nil.
 	Registerer prometheus.Registerer
 
-	// TrustedProxies determines the network address of a client. If it is nil, addresses are unknown, so requests
+	// TrustedProxies determines the network address of a client. If it is nil, addresses are unknown, so reads
 	// without a token are not rate-limited.
 	TrustedProxies limits.Proxies
 	// Dislikes says whether users may dislike, and which callers get the number of dislikes.

@@ -71,7 +71,7 @@ func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.Watch
 // not keep the request's video ids in memory.
 func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCountsRequest, stream rpc.Stream) error {
 	videos, _ := distinct(req.GetVideoIds())
-	req.Reset() // the hub has its own copy of each id, so an open stream need not keep the request's ids in memory
+	req.Reset()
 	var client watch.Client
 	if call, ok := rpc.CallFrom(ctx); ok {
 		proto.Reset(call.Request)

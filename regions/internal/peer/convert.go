@@ -151,10 +151,10 @@ func keysFromProto(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Key, 
 	}
 	keys := make([]storage.Key, len(req.GetVideoIds()))
 	for i, id := range req.GetVideoIds() {
-		if !storage.VideoID(id).Valid() {
+		video := storage.VideoID(id)
+		if !video.Valid() {
 			return "", nil, errBadVideo
 		}
-		video := storage.VideoID(id)
 		keys[i] = keyOf(video, user)
 	}
 	return user, keys, nil

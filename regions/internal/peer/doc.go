@@ -31,4 +31,5 @@
 //	queue.go, batch.go         writes to the same peer share a call
 //	service.go, service_set.go the handlers for calls from other nodes
 //	convert.go                 the messages of likewise.peer.v1
+//	status.go, trace.go        a node's health for status pages; the spans of forwarded calls
 package peer

@@ -11,7 +11,7 @@
 // Where to add:
 //   - A domain error: one row of errorTable in error_table.go. The row gives the Connect code, the
 //     HTTP status, the message, the detail, and the way back from a peer.
-//   - Work around each call, such as a trace span: an Interceptor in a new file of this package.
+//   - A step around each call: an Interceptor in a new file of this package.
 //     Put it into the public chain in package regions, and into the chain of package peer.
 //   - An RPC or a limit: see package api.
 package rpc

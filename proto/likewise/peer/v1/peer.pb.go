@@ -95,7 +95,7 @@ func (x *SetManyRequest) GetSets() []*SetItem {
 // SetItem is one write. It has the fields of likewise.v1.SetReactionRequest, and the user.
 type SetItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The user's id, encoded as in the database.
+	// The user's id, as in the user's token.
 	UserId          string      `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	VideoId         string      `protobuf:"bytes,2,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	Reaction        v1.Reaction `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
@@ -597,7 +597,7 @@ type BatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// See SetManyRequest.topology_epoch.
 	TopologyEpoch int64 `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
-	// The user's id, encoded as in the database.
+	// The user's id, as in the user's token.
 	UserId string `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	// 1 to 100 video ids.
 	VideoIds []string `protobuf:"bytes,3,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
