@@ -32,7 +32,7 @@ func NewCA(tb testing.TB) CA {
 	}
 	ca := CA{cert: template, key: newKey(tb)}
 	ca.cert = ca.sign(tb, template, ca.key)
-	ca.PEM = EncodePEM("CERTIFICATE", ca.cert.Raw)
+	ca.PEM = encodePEM("CERTIFICATE", ca.cert.Raw)
 	return ca
 }
 
@@ -47,7 +47,7 @@ func (ca CA) Issue(tb testing.TB, name string) (cert, key []byte) {
 	}, private)
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(tb, err)
-	return EncodePEM("CERTIFICATE", signed.Raw), EncodePEM("PRIVATE KEY", der)
+	return encodePEM("CERTIFICATE", signed.Raw), encodePEM("PRIVATE KEY", der)
 }
 
 // TLS returns a function that returns one certificate for a DNS name, and trusts ca.
@@ -79,7 +79,7 @@ func newKey(tb testing.TB) ed25519.PrivateKey {
 	return key
 }
 
-// EncodePEM returns one PEM block of the given type, such as "CERTIFICATE".
-func EncodePEM(blockType string, der []byte) []byte {
+// encodePEM returns one PEM block of the given type, such as "CERTIFICATE".
+func encodePEM(blockType string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der})
 }

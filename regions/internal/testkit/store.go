@@ -34,8 +34,7 @@ type Store struct {
 	BeforeState func(context.Context) error // runs before SetVideoState changes the state
 
 	Follower      *Follower     // nil: the primary also serves reads from the follower
-	PrimaryLag    time.Duration // is subtracted from the as-of of the primary's counts
-	ProjectionLag time.Duration // is reported with the primary's counts, and also subtracted from their as-of
+	ProjectionLag time.Duration // is reported with the primary's counts, and subtracted from their as-of
 	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
 
 	// Sets counts the calls that write reactions, and Gets the calls that read reactions. Counts counts the calls that
@@ -44,9 +43,8 @@ type Store struct {
 	CountsFrom                 [storage.Primary + 1]atomic.Int64 // Counts, by requested source
 
 	mu           sync.Mutex
-	identity     string // guarded by mu
-	countBatches []int  // guarded by mu
-	getBatches   []int  // guarded by mu
+	countBatches []int // guarded by mu
+	getBatches   []int // guarded by mu
 }
 
 // Follower is a source of counts that lags behind the Database.
@@ -73,20 +71,8 @@ func runHook(ctx context.Context, hook func(context.Context) error) error {
 	return hook(ctx)
 }
 
-// Identity returns the value of the last SetIdentity.
-func (s *Store) Identity() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.identity
-}
-
-// SetIdentity changes the string that identifies the database. A real database gets a new identity when it is
-// restored from a backup.
-func (s *Store) SetIdentity(identity string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.identity = identity
-}
+// Identity returns "", because a Database is never restored from a backup.
+func (*Store) Identity() string { return "" }
 
 // CountBatches returns the number of videos in each call of CountShardsOf.
 func (s *Store) CountBatches() []int {
@@ -201,8 +187,8 @@ func (s *Store) readCounts(ctx context.Context, source storage.Source, videos []
 	for i, video := range videos {
 		loaded[i] = s.DB.CountShards(video)
 		s.Clock.Observe(loaded[i].AsOf)
-		loaded[i].AsOf = loaded[i].AsOf.Add(-s.PrimaryLag - s.ProjectionLag)
-		loaded[i].Identity, loaded[i].ProjectionLag = s.Identity(), s.ProjectionLag
+		loaded[i].AsOf = loaded[i].AsOf.Add(-s.ProjectionLag)
+		loaded[i].ProjectionLag = s.ProjectionLag
 	}
 	if err := runHook(ctx, s.AfterCount); err != nil {
 		return nil, err
