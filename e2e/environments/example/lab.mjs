@@ -1,9 +1,10 @@
-// Tests the Lab of a real demo. The tests use only the keyboard, so each control must be reachable with Tab.
+// Tests the Lab of a real demo. The tests use the keyboard, so each control must be reachable with Tab.
 // Usage: node lab.mjs CHROMIUM LIKEWISE
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { after, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -98,6 +99,8 @@ const user = (name) => page.getByRole('group', { name });
 const sameCounts = /^(\d+)\|\1\|\1$/;
 
 scenario('Three regions: a like and a switch reach every count, and survive a reload', async () => {
+  await shows('.total b', /^([\d,]{2,}\|?){3}$/);
+  assert.ok((await numbers('.total b'))[0] > (await page.locator('.strip i').count()), 'the count must start above the reactions of this page');
   await picture('#three', 'counts', 4000); // waits until the charts have data
   await press(button('Like', user('Ada, Europe')));
   await shows('#three figcaption', /Ada's like .*Europe after.*America after.*Asia after/);
@@ -136,14 +139,25 @@ scenario('Break it: each race or retry makes a naive counter wrong, and never Li
   await press(button('Lost reply'));
   await shows('#break figcaption', /must retry/);
   await picture('#break', 'break', 1200);
+  await press(button('Start again'));
+  await press(button('Send 1,000 users'));
+  await shows('#break figcaption', /of 1,000 users/);
+  await press(button('Two devices'));
+  await shows('#break figcaption', /Two devices.*New errors/);
+  assert.ok((await numbers('.likewise .expected .num'))[0] < 980, 'a click must stop the 1,000 users');
 });
 
 scenario('Hot video: every design gets a limit, and group commit beats one row', async () => {
+  await press(button('Find every limit'));
+  await press(button('Stop measuring'));
+  await shows('#hot figcaption', /Stopped/);
   await press(button('Find every limit'));
   await shows('#hot figcaption', /With 2,048 clients and a share of 100 %/, 150_000);
   await shows('.limit', /^(S[a-z ]+ at [\d,]+ clients?\|?){4}$/);
   const [rates, waits] = [await numbers('.rate'), await numbers('.wait')];
   assert.ok(rates[2] > rates[0] && waits[2] < waits[0], `rates ${rates}, waits ${waits}`);
+  const gain = /group commit ([\d.]+) times as many/.exec(await texts('#hot figcaption'))?.[1] ?? 1;
+  assert.ok(Math.abs(Math.log((gain * rates[0]) / rates[2])) < 0.55, `the text says ${gain} times, the bars say ${rates}`);
   await picture('#hot', 'hot', 500);
   await press(page.locator('#clients'), 'ArrowLeft');
   await press(page.locator('#share'), 'Home');
@@ -169,8 +183,10 @@ scenario('Region faults: each fault moves the writes, and its end moves them bac
     await shows('.age', /^(count [01]\.\d s old\|?){3}$/);
     await matches(() => sendLike(/committed/).then(() => texts('#regions figcaption')), /America committed/);
   }
+  await shows('#viewpoint', /node eu-1 in Europe/);
   await press(button('Kill Europe'));
   await shows('#regions figcaption', /Europe is killed/);
+  await shows('#viewpoint', /node us-1 in America/);
   await sendLike(/first call failed.*committed/);
   await press(button('Restart Europe'));
   await shows('.age', /^(count [01]\.\d s old\|?){3}$/);
@@ -187,6 +203,38 @@ scenario('Repair: a changed count and a deleted count are corrected and recorded
   await press(button('Check now'));
   await shows('#repair figcaption', /was right/);
 });
+
+scenario('The button: the copied HTML stores a like from another site', async () => {
+  await picture('#button', 'button');
+  await press(button('Like: 4,218', user('Idle')));
+  await button('Like: 4,219', user('Idle')).waitFor();
+  await press(button('Copy the HTML'));
+  await shows('#button figcaption', /Copied/);
+  const html = await page.evaluate(() => navigator.clipboard.readText());
+  const site = createServer((_, response) => response.setHeader('Content-Type', 'text/html').end(html)).listen(0, '127.0.0.1');
+  await once(site, 'listening');
+  const [writer, reader] = [await browser.newPage(), await browser.newPage()];
+  try {
+    for (const visitor of [writer, reader]) await visitor.goto(`http://localhost:${site.address().port}`);
+    await button('Like: 0', writer).click();
+    await button('Like: 1', reader).waitFor();
+  } finally {
+    await Promise.all([writer.close(), reader.close()]);
+    site.close();
+  }
+}, { permissions: ['clipboard-read', 'clipboard-write'] });
+
+scenario('On a phone, the navigation is whole, and a tap in Break it shows all four counters', async () => {
+  const hidden = (selector) => page.locator(selector).evaluateAll((nodes) => nodes.filter((node) => {
+    const { left, right, top, bottom } = node.getBoundingClientRect();
+    return ![[left + 4, top + 4], [right - 4, bottom - 4]].every(([x, y]) => node.contains(document.elementFromPoint(x, y)));
+  }).map((node) => node.textContent));
+  await page.getByRole('link', { name: 'Break it' }).tap();
+  assert.deepEqual(await hidden('nav a, #scenarios button'), []);
+  await button('Two devices').tap();
+  await shows('#break figcaption', /New errors/);
+  assert.deepEqual(await hidden('nav a, #scenarios button, .lane'), []);
+}, { viewport: { width: 375, height: 667 }, hasTouch: true, reducedMotion: 'reduce' });
 
 scenario('Pause motion stops the page until the next click', async () => {
   await press(button('Pause motion'));

@@ -22,7 +22,7 @@ func TestLabInChromium(t *testing.T) {
 	require.NoError(t, err, "install chromium, or run make test-environments")
 	selected := "."
 	if testing.Short() { // uses every panel once
-		selected = "^(Three regions|Repair|Every panel .* 375 px|Ctrl-C after .Isolate)"
+		selected = "^(Three regions|Repair|The button|On a phone|Every panel .* 375 px|Ctrl-C after .Isolate)"
 	}
 	output, err := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "--test-name-pattern", selected,
 		"lab.mjs", chromium, testcluster.Binary(t)).CombinedOutput()

@@ -13,6 +13,8 @@ import (
 const (
 	countsVideo    = videoPrefix + "cat"
 	usersPerRegion = 3
+	// earlierUsers react to countsVideo before the page opens, so that its count does not start at zero.
+	earlierUsers = 640
 )
 
 type setup struct {

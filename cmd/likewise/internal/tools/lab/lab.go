@@ -1,8 +1,8 @@
 // Package lab serves the Lab, the page of "likewise demo" that shows the running system.
 //
 // The page calls only this server. The server calls the nodes as an ordinary client,
-// and runs the naive counters in the same database. Each panel has one Go file here
-// and one TypeScript file in src, which "make generate" bundles into web/lab.js.
+// and runs the naive counters in the same database. Each panel has one TypeScript file in src,
+// which "make generate" bundles into web/lab.js. Each panel that calls this server has one Go file here.
 package lab
 
 import (
@@ -63,6 +63,9 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	}
 	defer db.Close()
 	l := &lab{Config: cfg, db: db}
+	seedCtx, cancelSeed := context.WithTimeout(ctx, nodeTimeout)
+	_ = l.seed(seedCtx, countsVideo, earlierUsers) // after a failure, the count only starts lower
+	cancelSeed()
 	server := &http.Server{
 		Handler: l.handler(rand.Text()), ReadTimeout: callTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },

@@ -30,7 +30,7 @@ func (l *lab) repair(ctx context.Context, req struct{ Action string }) (_ repair
 	defer l.repairMu.Unlock()
 	switch req.Action {
 	case "read":
-		err = l.seed(ctx)
+		err = l.seed(ctx, RepairVideo, repairUsers)
 	case "add":
 		err = l.db.AddToCount(ctx, RepairVideo, 1)
 	case "subtract":
@@ -53,19 +53,19 @@ func (l *lab) repair(ctx context.Context, req struct{ Action string }) (_ repair
 	return repairReply{recount.Stored.Likes, recount.Rows, records}, err
 }
 
-// seed stores the video's reactions, unless they exist already.
-func (l *lab) seed(ctx context.Context) error {
-	recount, err := l.Store.Recount(ctx, RepairVideo)
-	if err != nil || recount.Rows.Likes+recount.Rows.Dislikes >= repairUsers {
+// seed stores one reaction for each of a number of users, unless the video has that many reactions already.
+func (l *lab) seed(ctx context.Context, video storage.VideoID, users int64) error {
+	recount, err := l.Store.Recount(ctx, video)
+	if err != nil || recount.Rows.Likes+recount.Rows.Dislikes >= users {
 		return err
 	}
-	clicks := make([]click, repairUsers)
+	clicks := make([]click, users)
 	for i := range clicks {
 		clicks[i] = click{User: fmt.Sprint("viewer-", i), Reaction: "LIKE"}
 		if i%4 == 0 {
 			clicks[i].Reaction = "DISLIKE"
 		}
 	}
-	_, err = l.setAll(ctx, RepairVideo, clicks)
+	_, err = l.setAll(ctx, video, clicks)
 	return err
 }

@@ -39,10 +39,13 @@ const laneElement = ({ id }: Design, selector = '') => $(`.lane.${id} ${selector
 let video = '';
 let history: Counters[] = [];
 let queue: Promise<unknown> = Promise.resolve();
+let waiting = 0; // tasks in the queue that have not started
 
 /** Runs a task after the earlier tasks, so that each result belongs to one click. */
 function enqueue(task: () => unknown) {
-  queue = queue.then(task).catch((error: Error) => {
+  if ($('#lanes').getBoundingClientRect().height < innerHeight) $('#lanes').scrollIntoView({ block: 'nearest' });
+  waiting++;
+  queue = queue.then(() => waiting--).then(task).catch((error: Error) => {
     reset(); // some counters may have missed a click
     report(panel, `The counters start again, because a request failed: ${error.message}.`);
   });
@@ -118,24 +121,27 @@ async function runScenario({ name, steps: stepsOf, explanation }: Scenario) {
   summarize(name, start, explanation);
 }
 
+/** Sends the users in rounds of 40. A click on any control ends the run after the current round. */
 async function runManyUsers() {
   const start = history.at(-1)!;
-  caption(panel, '1,000 users …');
+  let sent = 0;
   $('.timeline').replaceChildren(h('li.now', '1,000 users like the video. One in eight hits a race or a retry, and some of these switch to dislike.'));
   designs.forEach((design) => text(laneElement(design, 'small'), ''));
   $('#lanes').classList.add('busy');
   try {
-    for (let round = 0; round < 25; round++) {
+    for (let round = 0; round < 25 && !waiting; round++) {
+      caption(panel, `${count(sent)} of 1,000 users … Any button stops the run.`);
       const stepLists = [0, 1, 2, 3].map((i) => scenarios[(round + i) % scenarios.length].steps(newID()));
       const scenarioUsers = new Set(stepLists.flatMap(([{ clicks }]) => clicks.map(({ user }) => user))).size;
       await sendClicks([...stepLists.map(([first]) => first.clicks), ...Array.from({ length: 40 - scenarioUsers }, () => [like(newID())])]);
       await sendClicks(stepLists.flatMap((steps) => steps.slice(1).map(({ clicks }) => clicks)));
+      sent += 40;
       await sleep(0);
     }
   } finally {
     $('#lanes').classList.remove('busy');
   }
-  summarize('1,000 users', start, 'The errors add up, and a bare number cannot tell which likes were wrong.');
+  summarize(`${count(sent)} users`, start, 'The errors add up, and a bare number cannot tell which likes were wrong.');
 }
 
 function summarize(name: string, start: Counters, explanation: string) {

@@ -1,7 +1,8 @@
 import { call } from './api';
+import { startButton } from './button';
 import { startClicks } from './clicks';
 import { startCounts } from './counts';
-import { $, $$, set, text } from './dom';
+import { $, $$, text } from './dom';
 import { startHot } from './hot';
 import { startIntro } from './intro';
 import { startRegions } from './regions';
@@ -15,12 +16,12 @@ $$('.panel').forEach((panel) => navigation.observe(panel));
 startIntro();
 const { reply: setup, error } = await call('setup', {});
 if (setup) {
-  set($('#buttons'), { href: setup.regions[0].url });
   startCounts(setup);
   startClicks();
   startHot();
   startRegions(setup);
   startRepair();
+  startButton(setup);
 } else {
   text($('#offline'), `The Lab could not start: ${error}.`);
 }

@@ -63,7 +63,8 @@ async function readRoutes() {
   if (!reply || fault !== before) return; // a click has changed the fault meanwhile
   fault = reply.fault;
   serving = reply.slots?.map(regionOfNode) ?? [];
-  text($('#routes-note'), reply.node && `The map shows where ${reply.node} sends each slot's likes now.`);
+  text($('#viewpoint'), reply.node ? `The view of node ${reply.node} in ${regionName(regionOfNode(reply.node))}: where it sends each slot's likes now.`
+    : 'No node replies, so the map shows no slots.');
   draw();
 }
 
