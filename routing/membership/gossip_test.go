@@ -187,9 +187,9 @@ func TestRestartedNodeReplacesItsCrashedProcessBeforeTheCrashIsDetected(t *testi
 	}
 }
 
-// Restoring the database also rolls back the counter of incarnations. A restarted node can then get the same
-// incarnation as its previous process, or a lower one. The other nodes still remember the previous process, but
-// must accept the new process in its place.
+// Restoring the database also rolls back the counter of incarnations. If the clock also goes back, a restarted node
+// can get the same incarnation as its previous process, or a lower one.
+// The other nodes still remember the previous process, but must accept the new process in its place.
 func TestRestartedNodeRejoinsAfterADatabaseRestore(t *testing.T) {
 	t.Parallel()
 	crash := (*testNode).kill

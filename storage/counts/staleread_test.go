@@ -215,8 +215,7 @@ func TestStaleReadSearch(t *testing.T) {
 	})
 }
 
-// Both count queries of a stale read contain the timestamp as a literal in whole seconds.
-// Neither query is prepared.
+// A stale read at a fixed timestamp contains that timestamp as a literal in whole seconds, and is not prepared.
 func TestStaleReadSQLUsesTimestampLiteral(t *testing.T) {
 	t.Parallel()
 	sql, err := sqldb.NewCatalog(sqldb.CockroachDB.Traits())

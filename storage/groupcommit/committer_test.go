@@ -189,7 +189,7 @@ func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
 		takes.Store(int64(10 * time.Millisecond))
 		require.NoError(t, within(t, c, 1, 300*time.Millisecond))
 		tries := 0
-		for within(t, c, 1, 50*time.Millisecond) != nil {
+		for tries < 50 && within(t, c, 1, 50*time.Millisecond) != nil {
 			tries++
 		}
 		require.Less(t, tries, 50)

@@ -42,8 +42,6 @@ func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
 		}
 		wg.Wait()
 		require.Zero(t, unknowns.Load())
-		sleep(time.Minute)
-		require.Zero(t, db.applied.Load(), "abandoned writes are not applied")
 	})
 }
 

@@ -97,7 +97,7 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 			require.Contains(t, words, text.Regions, text.Name)
 			require.True(t, strings.HasSuffix(text.Purpose, "."), text.Name)
 			for _, index := range text.Indexes {
-				table := regexp.MustCompile(`_(pkey|async|tombstones|pending|(undone_)?by_\w+)$`).ReplaceAllString(index, "")
+				table := regexp.MustCompile(`_(pkey|async|tombstones|pending|by_\w+)$`).ReplaceAllString(index, "")
 				require.True(t, index == "none" || strings.Contains(text.SQL, table), "%s does not read %s", text.Name, index)
 			}
 		}
@@ -109,7 +109,7 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 	}
 }
 
-// ListStatements must cover every string literal of this package that starts like SQL. A
+// ListStatements must cover every string literal of the listed packages that starts like SQL. A
 // literal may be a whole statement, a format string or a prefix.
 func TestListStatementsCoversSQLLiterals(t *testing.T) {
 	t.Parallel()

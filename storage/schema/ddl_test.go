@@ -92,14 +92,14 @@ func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
 		homes[7] = regions[len(regions)-1] // no longer contiguous
 		steps, err := schema.Spec{Homes: homes}.Statements(sqldb.CockroachDB, "likewise")
 		require.NoError(t, err)
+		var branches [][]string
 		for _, step := range steps {
-			if !strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS public.slots") {
-				continue
+			if strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS public.slots") {
+				branches = branch.FindAllStringSubmatch(step.SQL, -1)
 			}
-			branches := branch.FindAllStringSubmatch(step.SQL, -1)
-			for slot, want := range homes {
-				require.Equal(t, want, regionBy(branches, slot))
-			}
+		}
+		for slot, want := range homes {
+			require.Equal(t, want, regionBy(branches, slot))
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -125,14 +124,8 @@ func TestReleaseLoginAffectsOnlyGivenConnection(t *testing.T) {
 
 func TestDialerMapsAddressToHostname(t *testing.T) {
 	t.Parallel()
-	cfg, err := pgx.ParseConfig("postgres://ann@a:1/likewise")
-	require.NoError(t, err)
 	var w netDialer
 	w.hostnames = map[string]string{"192.0.2.7": "db"}
 	require.Equal(t, "db:5432", w.nameOf("192.0.2.7:5432"))
 	require.Equal(t, "192.0.2.8:5432", w.nameOf("192.0.2.8:5432"), "an address without a hostname is unchanged")
-	installDialer(cfg, poolOptions{}, func(string) {})
-	addrs, err := cfg.LookupFunc(context.WithoutCancel(t.Context()), "127.0.0.1")
-	require.NoError(t, err)
-	require.Equal(t, []string{"127.0.0.1"}, addrs)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // SlotCollector returns an error for invalid or incomplete rows from the database.
-func TestSlotRegionsRejectsInvalidRows(t *testing.T) {
+func TestSlotCollectorRejectsInvalidRows(t *testing.T) {
 	t.Parallel()
 	var r SlotCollector
 	for slot := range int64(storage.Slots) {

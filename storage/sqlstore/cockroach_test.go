@@ -20,7 +20,7 @@ import (
 )
 
 // emulated is a PostgreSQL database behind the CockroachDB emulator. Package fakecockroach lists
-// the limits of the emulation. The names of all tests on the emulator begin with TestCockroach.
+// the limits of the emulation.
 type emulated struct {
 	*fakecockroach.Server
 

@@ -37,7 +37,7 @@ func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	require.ElementsMatch(t, []string{"eu", "us", "ap", "sa"}, layout.Cluster)
 	require.ElementsMatch(t, want.Regions, layout.Regions)
 	layout.Cluster, layout.Regions = want.Cluster, want.Regions
-	require.Equal(t, want, layout, "the observed layout matches Schema.Layout")
+	require.Equal(t, want, layout, "the observed layout matches Spec.Layout")
 }
 
 func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {

@@ -18,13 +18,13 @@ import (
 
 // offPath are the statements that no request waits for.
 func offPath() []string {
-	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up"}
+	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up"}
 }
 
 // onReadConnections are the statements of the request path that read outside a
 // transaction. All others run on connections that write.
 func onReadConnections() []string {
-	return []string{"read_own_reactions", "read_many_counter_shards"}
+	return []string{"read_own_reactions", "read_many_counter_shards", "read_reactions_with_counts"}
 }
 
 // ofMigrations are the statements that check or change the schema.

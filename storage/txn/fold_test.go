@@ -161,6 +161,9 @@ func TestFoldDeltasFollowRows(t *testing.T) { // R26
 		for shard, delta := range p.deltas {
 			require.Equal(t, total[shard], delta, "all rows were NONE before")
 		}
+		for shard, sum := range total {
+			require.Equal(t, sum, p.deltas[shard], "no delta is missing")
+		}
 		offsets := map[storage.Slot]int64{1: 1, 2: 1}
 		for _, c := range p.Changes {
 			require.Equal(t, offsets[c.slot], c.offset, "gap-free")

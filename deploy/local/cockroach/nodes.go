@@ -2,6 +2,7 @@ package cockroach
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os/exec"
@@ -104,7 +105,7 @@ func (s *Server) retry(ctx context.Context, step string, attempt func() error) e
 		}
 		for _, c := range s.children {
 			if !c.Running() {
-				return fmt.Errorf("%s: %s: %w: %w\n%s", step, c.name, process.ErrExited, c.Err(), process.Tail(c.logFile))
+				return fmt.Errorf("%s: %s: %w\n%s", step, c.name, errors.Join(process.ErrExited, c.Err()), process.Tail(c.logFile))
 			}
 		}
 		select {
