@@ -11,7 +11,8 @@ import (
 // R55, R56. This test has its own node, because it checks the node's whole log.
 func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 	t.Parallel()
-	node := singleNode(t).Nodes()[0]
+	c := singleNode(t)
+	node := c.Nodes()[0]
 	api, ops := node.Addr()+"/v1/", node.OpsAddr()+"/v1/"
 	const zoeID = "zoë/%2F 1:x" // needs escaping in a path
 	ann, zoe, admin := token(t, "annabel"), token(t, zoeID), adminToken(t)
@@ -41,6 +42,6 @@ func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 	require.Regexp(t, `"idRetainedUntil": ?"2`, reply)
 	requireHTTP(t, http.StatusOK, admin, "DELETE "+ops+"users/"+url.PathEscape(zoeID))
 	require.NotContains(t, get(admin, ops+"videos/cat/reactions"), "LIKE")
-	require.Contains(t, node.LogTail(), "likewise-erasure_", "the log must record the erasure")
-	require.NotRegexp(t, "annabel|zo[ë!]", node.LogTail(), "the log must not name an erased user")
+	require.Contains(t, c.Log(t, node), "likewise-erasure_", "the log must record the erasure")
+	require.NotRegexp(t, "annabel|zo[ë!]", c.Log(t, node), "the log must not name an erased user")
 }

@@ -25,7 +25,7 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 		require.NoError(t, err)
 	}
 	address := strings.TrimPrefix(changeURL(t, ready, func(u *url.URL) { *u = url.URL{Host: u.Host} }), "//")
-	nobody := changeURL(t, ready, func(u *url.URL) { u.Host = "127.0.0.1:1" })
+	unreachable := changeURL(t, ready, func(u *url.URL) { u.Host = "127.0.0.1:1" })
 	wrongPassword := changeURL(t, ready, func(u *url.URL) { u.User = url.UserPassword(u.User.Username(), "wrong-word") })
 	missing := changeURL(t, ready, func(u *url.URL) { u.Path = "/bad_missing" })
 	wantsTLS := changeURL(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=require" })
@@ -37,7 +37,7 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 	standby := changeURL(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=disable&default_transaction_read_only=on" })
 
 	tests := map[string]badStart{
-		"unreachable":                      {f.singleNode(nobody), cli.StatusFailed, []string{"--database-url: ", "127.0.0.1:1", "start it, or correct host and port"}},
+		"unreachable":                      {f.singleNode(unreachable), cli.StatusFailed, []string{"--database-url: ", "127.0.0.1:1", "start it, or correct host and port"}},
 		"a wrong password":                 {f.singleNode(wrongPassword), cli.StatusFailed, []string{"--database-url: ", address, "correct user and password"}},
 		"a database that does not exist":   {f.singleNode(missing), cli.StatusFailed, []string{"--database-url: ", `CREATE DATABASE "bad_missing"`}},
 		"TLS where there is none":          {f.singleNode(wantsTLS), cli.StatusFailed, []string{"--database-url: ", "sslmode"}},
@@ -47,16 +47,16 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 		"no right to read":                 {f.clusterNode("eu-1", noRead), cli.StatusFailed, []string{"--database-url: ", `TO "bad_noread"`}},
 		"no right to write":                {f.clusterNode("eu-1", noWrite), cli.StatusFailed, []string{"--database-url: ", "INSERT on changes", `TO "bad_nowrite"`}},
 		"no connection left":               {f.clusterNode("eu-1", full), cli.StatusFailed, []string{"--database-url: ", "max_connections"}},
-		"one that takes no writes":         {f.singleNode(standby), cli.StatusFailed, []string{"--database-url: ", "name the primary"}},
-		"a reader that is not let in":      {f.clusterNode("eu-1", ready, "--read-url", full), cli.StatusFailed, []string{"--read-url: ", "max_connections"}},
+		"a read-only database":             {f.singleNode(standby), cli.StatusFailed, []string{"--database-url: ", "name the primary"}},
+		"a reader over its limit":          {f.clusterNode("eu-1", ready, "--read-url", full), cli.StatusFailed, []string{"--read-url: ", "max_connections"}},
 		"a reader without rights":          {f.clusterNode("eu-1", ready, "--read-url", noRead), cli.StatusFailed, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
-		"stale before it ages, by default": {f.singleNode(f.database(t, ""), "--counts-max-stale", "1500ms"), cli.StatusUsage, []string{"--counts-max-stale: want at least --counts-max-age (2s), have 1.5s"}},
+		"max-stale below default max-age":  {f.singleNode(f.database(t, ""), "--counts-max-stale", "1500ms"), cli.StatusUsage, []string{"--counts-max-stale: want at least --counts-max-age (2s), have 1.5s"}},
 		"a reader without rights, listed":  {f.clusterNode("eu-1", ready, "--read-url", keyValue(t, noRead)), cli.StatusFailed, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
 		"not migrated":                     {f.clusterNode("eu-1", empty), cli.StatusFailed, []string{"--database-url: ", "likewise migrate"}},
 		"migrated for other regions":       {f.clusterNode("eu-1", other), cli.StatusUsage, []string{"--region: ", "serves the regions ap", "correct --region"}},
 		"migrated for more than one alone": {f.singleNode(ready), cli.StatusUsage, []string{"--region: ", "serves the regions eu, us", "--join"}},
 		"migrate it for others":            {[]string{"migrate", "--database-url", ready, "--regions", "eu"}, cli.StatusUsage, []string{"--regions: ", "eu, us", "name those"}},
-		"verify one that is not there":     {[]string{"verify", "cat", "--addr", "127.0.0.1:1", "--database-url", nobody}, cli.StatusFailed, []string{"--database-url: ", "start it"}},
+		"verify without a database":        {[]string{"verify", "cat", "--addr", "127.0.0.1:1", "--database-url", unreachable}, cli.StatusFailed, []string{"--database-url: ", "start it"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -107,8 +107,5 @@ func keyValue(t *testing.T, address string) string {
 func (s badStart) checkLast(t *testing.T) {
 	t.Helper()
 	stderr := s.run(t)
-	said := strings.Index(stderr, "likewise: ")
-	require.GreaterOrEqual(t, said, 0, stderr)
-	line, _, _ := strings.Cut(stderr[said:], "\n")
-	requireOneLine(t, line+"\n")
+	require.Equal(t, 1, strings.Count("\n"+stderr, "\nlikewise: "), stderr)
 }

@@ -116,7 +116,7 @@ func (p *probe) assertRefusesWrites(n *cluster.Node) bool {
 // awaitDefiniteOutcome sends new likes to a node until the node accepts one or refuses one.
 // It ignores unknown outcomes, which are normal right after a fault.
 func (p *probe) awaitDefiniteOutcome(limit time.Duration, n *cluster.Node) (accepted, ok bool) {
-	ok = p.s.Within(limit, n.Name()+" refuses a write", func(ctx context.Context) error {
+	ok = p.s.Within(limit, n.Name()+" accepts or refuses a write", func(ctx context.Context) error {
 		err := p.like(ctx, refusalTimeout, n, p.newUser())
 		if accepted = err == nil; isRetryableRefusal(err) {
 			return nil

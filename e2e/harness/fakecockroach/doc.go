@@ -15,7 +15,7 @@
 // Query plans are PostgreSQL's. They do not show that a statement stays in one region, avoids
 // cross-region uniqueness checks or uses a key lookup.
 //
-// In the emulator, a read with AS OF SYSTEM TIME returns current data, although now() returns the past timestamp.
+// In the emulator, a standalone read with AS OF SYSTEM TIME returns current data, although now() returns the past timestamp.
 // Tests therefore cannot show that such a read omits newer rows, or that a nearby replica serves it. The read even
 // succeeds on a table created after the timestamp; CockroachDB would return 42P01 (undefined table).
 //

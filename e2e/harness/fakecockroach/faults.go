@@ -1,6 +1,7 @@
 package fakecockroach
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -52,7 +53,7 @@ func Stall() Fault { return Fault{kind: stall} }
 // Rule selects statements and the fault to inject into them.
 type Rule struct {
 	// On is a regular expression. It is matched against each statement, with comments removed and
-	// whitespace collapsed. Each new connection counts as the statement "CONNECT".
+	// whitespace collapsed. Each new connection counts as the statement "CONNECT", which only Fail and FailAndClose affect.
 	On string
 	// Skip is the number of initial matches that run without the fault.
 	Skip int
@@ -265,7 +266,7 @@ func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
 			if err == nil {
 				continue
 			}
-			if !errors.Is(err, os.ErrDeadlineExceeded) {
+			if !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, bufio.ErrBufferFull) {
 				close(disconnected)
 			}
 			return

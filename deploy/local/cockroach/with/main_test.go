@@ -19,7 +19,7 @@ func TestRunFailsWithoutRunningCommandIfCockroachBinaryIsMissing(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	ran := filepath.Join(t.TempDir(), "ran")
 	var out, progress bytes.Buffer
-	require.Equal(t, statusNotRun, run(t.Context(), []string{"/bin/sh", "-c", "touch " + ran}, &out, &progress))
+	require.Equal(t, statusNotRun, run(t.Context(), []string{"/bin/sh", "-c", ": >" + ran}, &out, &progress))
 	require.NoFileExists(t, ran)
 	require.Empty(t, out.String())
 	require.Contains(t, progress.String(), "NOT RUN on CockroachDB: /bin/sh")
