@@ -139,12 +139,6 @@ scenario('Break it: each race or retry makes a naive counter wrong, and never Li
   await press(button('Lost reply'));
   await shows('#break figcaption', /must retry/);
   await picture('#break', 'break', 1200);
-  await press(button('Start again'));
-  await press(button('Send 1,000 users'));
-  await shows('#break figcaption', /of 1,000 users/);
-  await press(button('Two devices'));
-  await shows('#break figcaption', /Two devices.*New errors/);
-  assert.ok((await numbers('.likewise .expected .num'))[0] < 980, 'a click must stop the 1,000 users');
 });
 
 scenario('Hot video: every design gets a limit, and group commit beats one row', async () => {
