@@ -19,7 +19,8 @@
 // Tests therefore cannot show that such a read omits newer rows, or that a nearby replica serves it. The read even
 // succeeds on a table created after the timestamp; CockroachDB would return 42P01 (undefined table).
 //
-// The emulator runs write transactions at READ COMMITTED, which is weaker than CockroachDB's SERIALIZABLE. SHOW
+// By default, the emulator runs write transactions at READ COMMITTED, which is weaker than CockroachDB's SERIALIZABLE.
+// With [Options.Serializable] it uses PostgreSQL's SERIALIZABLE, which forces more retries than CockroachDB does. SHOW
 // COMMIT TIMESTAMP returns the current time, not the time of the commit. Most types, functions, limits and error texts
 // are PostgreSQL's. PostgreSQL may accept syntax that CockroachDB rejects.
 //

@@ -59,10 +59,13 @@ func (s *Server) version(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// begin rewrites BEGIN to name an isolation level. A write transaction runs at READ COMMITTED.
-// A read-only transaction runs at REPEATABLE READ.
+// begin rewrites BEGIN to name an isolation level. A write transaction runs at READ COMMITTED, or at SERIALIZABLE if
+// [Options.Serializable] is set. A read-only transaction runs at REPEATABLE READ.
 func (s *Server) begin(st *statement, _ []string) *refusal {
 	st.sql = "BEGIN ISOLATION LEVEL READ COMMITTED"
+	if s.options.Serializable {
+		st.sql = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+	}
 	if strings.Contains(strings.ToUpper(st.sent), "READ ONLY") {
 		st.sql = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY" // one snapshot, as on CockroachDB
 	}

@@ -34,6 +34,9 @@ type Options struct {
 	// Staleness is how far follower_read_timestamp() lags behind the current time. The default is 4.2 s, as on
 	// CockroachDB.
 	Staleness time.Duration
+	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED. If two concurrent
+	// transactions update the same row, the second then fails with a serialization error.
+	Serializable bool
 }
 
 func (o Options) withDefaults() Options {
