@@ -158,6 +158,12 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}
 	}
 	db.ClockOffset = d.clockUncertainty(cfg.MaxClockOffset)
+	db.addLoops(ctx, d, cfg)
+	return nil
+}
+
+// addLoops creates the heartbeat, and the other background loops that the dialect needs.
+func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 	db.Heartbeat = newHeartbeat(db.sendHeartbeat, db.clock, &MinAsOf{}, cfg)
 	db.Loops = append(db.Loops, db.Heartbeat.run)
 	if d.Name == PostgreSQL {
@@ -171,7 +177,6 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}}
 		db.Loops = append(db.Loops, db.placementLoader.run)
 	}
-	return nil
 }
 
 // Connect opens a connection outside the pools, with the given session settings.

@@ -154,9 +154,9 @@ func hostPort(host string, port uint16) string {
 var passwordPattern = regexp.MustCompile(`^(\w+://[^:/?]*):[^/?]*(@)|([?&])password=[^&]*&?|(?:^|\s)password\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
 
 // CutPassword returns a valid database URL without its password, and the password that a connection would use.
-func CutPassword(url string) (rest, password string) {
-	if cfg, err := pgconn.ParseConfig(url); err == nil {
+func CutPassword(connString string) (rest, password string) {
+	if cfg, err := pgconn.ParseConfig(connString); err == nil {
 		password = cfg.Password
 	}
-	return passwordPattern.ReplaceAllString(url, "$1$2$3"), password
+	return passwordPattern.ReplaceAllString(connString, "$1$2$3"), password
 }
