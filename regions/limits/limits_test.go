@@ -199,5 +199,6 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		writes.Wait()
 		require.Equal(t, limit == 0, overloaded.Load()+othersFailed.Load() > 0, "limit %d", limit)
 		require.Empty(t, l.receiving.byClient)
+		require.Empty(t, l.committing.byClient)
 	}
 }

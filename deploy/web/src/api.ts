@@ -1,4 +1,4 @@
-// The REST calls. Each method makes one attempt, and a second attempt after status 401.
+// The REST calls. Each method makes one attempt. A call through #withToken makes a second attempt after status 401.
 import type { Counts, Reaction } from '../likewise';
 import { abortable, open, randomId, request, StatusError, statusOf } from './http';
 import type { Tokens } from './tokens';

@@ -117,7 +117,7 @@ func TestGetManyStillReturnsCachedVideosWhenQueriesFail(t *testing.T) {
 	}
 }
 
-func TestMissesCountsVideosThatNeedDatabaseQuery(t *testing.T) {
+func TestCostCountsVideosThatNeedDatabaseQuery(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.cacheOneOfTwoLikes()
 		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v", "uncached")))

@@ -8,7 +8,7 @@ const tokenUrl = '/like-token';
 configure({ url, tokenUrl }); // for <like-button>
 const client = new Client({ url, tokenUrl }); // for useVideo
 
-/** Call this function after each login and logout, so that the next click uses the new user's token. */
+/** Call this function after each login and logout, so that the buttons show the new user's reactions. */
 export function refreshLikes() {
   refresh();
   client.refresh();
