@@ -66,6 +66,7 @@ type PrimaryTracker struct {
 
 	mu        sync.Mutex
 	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
+	loggedAt  int64           // guarded by mu; the highest timeline when a replaced primary was last logged
 }
 
 // status is what a server reports about itself: whether it is a standby, and which database it holds.
@@ -200,7 +201,11 @@ func (t *PrimaryTracker) check(s status, before *status) error {
 func (t *PrimaryTracker) checkTimeline(system, timeline int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if timeline < t.timelines[system] {
+	if highest := t.timelines[system]; timeline < highest {
+		if t.loggedAt != highest { // the summary of an earlier failure would hide this new cause
+			t.loggedAt = highest
+			t.Log.Warn("refusing a database server", zap.Error(ErrReplaced))
+		}
 		return ErrReplaced
 	}
 	if t.timelines == nil {
