@@ -187,8 +187,8 @@ func tlsSources(cfg Config) (map[string]*tlsreload.Source, error) {
 }
 
 // readTLS parses a URL again, which makes pgx read sslcert, sslkey and sslrootcert.
-func readTLS(url string) (*tls.Config, error) {
-	cfg, err := pgx.ParseConfig(url)
+func readTLS(connString string) (*tls.Config, error) {
+	cfg, err := pgx.ParseConfig(connString)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), errURL) // the outer error quotes the URL
 	}
