@@ -42,6 +42,9 @@ func New(use string, read ReadFunc, log *zap.Logger, registerer prometheus.Regis
 		return nil, err
 	}
 	s := &Source{read: read, log: log.With(zap.String("use", use)), current: first, readAt: time.Now()}
+	if !isValid(first) {
+		s.log.Warn("TLS connections will fail until the certificate's file is replaced", zap.Error(errNotValid))
+	}
 	if len(first.Certificates) > 0 {
 		promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{ //nolint:promlinter // operators plan renewals in days
 			Name:        "likewise_certificate_days_left",

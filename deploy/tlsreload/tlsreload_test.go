@@ -50,3 +50,12 @@ func TestSourceKeepsLastValidFilesAndLogsEachChangeOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestNewWarnsOfExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	expired := &tls.Config{Certificates: []tls.Certificate{{Leaf: &x509.Certificate{NotAfter: time.Now().Add(-time.Hour)}}}}
+	core, logs := observer.New(zap.WarnLevel)
+	_, err := New("api", func() (*tls.Config, error) { return expired, nil }, zap.New(core), nil)
+	require.NoError(t, err)
+	require.Equal(t, 1, logs.FilterField(zap.Error(errNotValid)).Len())
+}
