@@ -56,7 +56,7 @@ func (s service) BatchGet(ctx context.Context, req *peerv1.BatchGetRequest) (*pe
 
 // Probe identifies this node.
 func (s service) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) {
-	return &peerv1.ProbeResponse{Node: s.router.self.Name, Leaving: s.router.draining.Load()}, nil
+	return &peerv1.ProbeResponse{Node: s.router.self.Name}, nil
 }
 
 // admit returns an error if this node is draining, if its database is down, or if the calling node's topology is

@@ -150,9 +150,6 @@ func TestServiceRejectsCallsWhileDraining(t *testing.T) {
 		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
 		_, err = c.homeStub().BatchGet(t.Context(), &peerv1.BatchGetRequest{TopologyEpoch: 1, UserId: "alice", VideoIds: []string{"cat"}})
 		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
-		probe, err := c.homeStub().Probe(t.Context(), &peerv1.ProbeRequest{})
-		require.NoError(t, err)
-		require.True(t, probe.GetLeaving())
 	})
 }
 

@@ -823,9 +823,7 @@ func (*ProbeRequest) Descriptor() ([]byte, []int) {
 type ProbeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node's name. Another node may have taken over the probed address.
-	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// True if the node is draining, and so rejects forwarded calls.
-	Leaving       bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Node          string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -865,13 +863,6 @@ func (x *ProbeResponse) GetNode() string {
 		return x.Node
 	}
 	return ""
-}
-
-func (x *ProbeResponse) GetLeaving() bool {
-	if x != nil {
-		return x.Leaving
-	}
-	return false
 }
 
 // StaleMap is a detail of the error FAILED_PRECONDITION. The called node has a newer topology, or a
@@ -1018,10 +1009,9 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12#\n" +
 	"\rvideo_deleted\x18\x03 \x01(\bR\fvideoDeleted\"\x0e\n" +
-	"\fProbeRequest\"=\n" +
+	"\fProbeRequest\"#\n" +
 	"\rProbeResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
-	"\aleaving\x18\x02 \x01(\bR\aleaving\"1\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"1\n" +
 	"\bStaleMap\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\"\t\n" +
 	"\aLeaving2\x86\x02\n" +
