@@ -30,7 +30,7 @@ function notify({ type, data: change }) {
   if (type !== 'reaction.changed' || change.cause !== 'USER' || change.reaction !== 'LIKE') return;
   const post = posts.get(change.videoId);
   const key = `${change.videoId} ${change.userId}`;
-  if (!post || notifications.has(key)) return;
+  if (!post || post.author === change.userId || notifications.has(key)) return;
   notifications.set(key, { author: post.author, text: `${change.userId} liked your post “${post.title}”` });
   console.log(`To ${post.author}: ${notifications.get(key).text}`);
 }

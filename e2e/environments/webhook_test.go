@@ -43,6 +43,7 @@ func TestExampleSiteNotifiesAuthorOnceForEachPostAndUser(t *testing.T) {
 		{"Anna", "post-1", "NONE"},
 		{"Anna", "post-1", "LIKE"},
 		{"Anna", "post-3", "LIKE"},
+		{"maria", "post-1", "LIKE"}, // the author
 		{"Bob", "post-1", "DISLIKE"},
 		{"Bob", "unknown-post", "LIKE"},
 		{"<Zoë>", "post-1", "LIKE"},
