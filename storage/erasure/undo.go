@@ -1,7 +1,6 @@
 package erasure
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -55,11 +54,12 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 // undo sets the reactions that an erasure covers to NONE. It calls confirm between listing a chunk of
 // reactions and undoing the chunk, and stops if confirm fails.
 func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error {
-	undo := Undo{Store: e.Store, User: r.User, Cause: storage.CauseErasure}
+	var before time.Time
 	if !r.UndoAll {
-		undo.Before = r.Cutoff
+		before = r.Cutoff
 	}
-	_, err := undo.remove(ctx, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
+	undo := Undo{Store: e.Store, User: r.User, Cause: storage.CauseErasure}
+	_, err := undo.remove(ctx, before, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
 	return err
 }
 
@@ -69,29 +69,29 @@ type Undo struct {
 	Store *sqlstore.Store
 	User  storage.UserID
 	Cause storage.Cause
-	// Before, if not zero, limits the undo to older reactions.
-	Before time.Time
 }
 
 // Undone is the result of an [Undo].
 type Undone struct {
 	Removed int `json:"removed"`
-	Left    int `json:"left"` // the user's reactions afterwards, including those made meanwhile
+	Left    int `json:"left"` // the user's reactions afterwards, including those made meanwhile; unknown after an error
 }
 
 // Run lists the user's reactions in chunks, and passes each chunk to prepare. It then undoes the reactions that
 // prepare returns, each at its listed version. It stops at the first error. Last, it counts the remaining reactions.
 func (u Undo) Run(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (sum Undone, err error) {
-	sum.Removed, err = u.remove(ctx, prepare)
-	countErr := sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+	if sum.Removed, err = u.remove(ctx, time.Time{}, prepare); err != nil {
+		return sum, err
+	}
+	err = sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		return u.Store.ListByUser(ctx, u.User, after, undoChunk)
 	}, func(sqlstore.ListEntry) error { sum.Left++; return nil })
-	return sum, cmp.Or(err, countErr)
+	return sum, err
 }
 
-// remove is like Run, but does not count the remaining reactions.
-func (u Undo) remove(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (removed int, _ error) {
-	last := sqlstore.ListEntry{UpdatedAt: u.Before}
+// remove is like Run, but does not count the remaining reactions. If before is not zero, remove undoes only older reactions.
+func (u Undo) remove(ctx context.Context, before time.Time, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (removed int, _ error) {
+	last := sqlstore.ListEntry{UpdatedAt: before}
 	for {
 		chunk, err := u.Store.ListByUser(ctx, u.User, last, undoChunk)
 		if err != nil || len(chunk) == 0 {

@@ -50,7 +50,10 @@ func (c *userClear) Run(ctx context.Context, std cli.Streams) error {
 	defer backup.Close()
 	user, _ := storage.EncodeUserID(c.ID)
 	undone, err := transfer.Clear(ctx, store, user, backup)
-	err = explainUndo(ctx, std, undone, err, "the user is still reacting; block the account, and repeat the command")
+	if err != nil {
+		return explainUndo(ctx, undone, err)
+	}
+	err = checkUndone(std, undone, "the user is still reacting; block the account, and repeat the command")
 	if c.JSON {
 		return cmp.Or(err, cli.PrintJSON(std.Out, undone))
 	}
@@ -92,7 +95,10 @@ func (c *userMerge) Run(ctx context.Context, std cli.Streams) error {
 	from, _ := storage.EncodeUserID(c.Old)
 	to, _ := storage.EncodeUserID(c.New)
 	copied, undone, err := transfer.Merge{Store: store, SlotOf: slotOf, From: from, To: to}.Run(ctx)
-	err = explainUndo(ctx, std, undone, err, `the video is deleted, the new account has taken its reaction back, or the old account is still reacting; `+
+	if err != nil {
+		return explainUndo(ctx, undone, err)
+	}
+	err = checkUndone(std, undone, `the video is deleted, the new account has taken its reaction back, or the old account is still reacting; `+
 		`repeat the command, or remove the rest with "likewise user clear"`)
 	if c.JSON {
 		return cmp.Or(err, cli.PrintJSON(std.Out, map[string]int{"added": copied, "removed": undone.Removed, "left": undone.Left}))
@@ -101,13 +107,17 @@ func (c *userMerge) Run(ctx context.Context, std cli.Streams) error {
 	return err
 }
 
-// explainUndo returns the error with which "user clear" or "user merge" ends. It warns if the user had no reaction.
-func explainUndo(ctx context.Context, std cli.Streams, undone erasure.Undone, err error, whyLeft string) error {
-	switch {
-	case errors.Is(err, transfer.ErrErased):
+// explainUndo returns the error with which a failed "user clear" or "user merge" ends.
+func explainUndo(ctx context.Context, undone erasure.Undone, err error) error {
+	if errors.Is(err, transfer.ErrErased) {
 		return cli.WithStatus(cli.StatusRefused, err)
-	case err != nil:
-		return fmt.Errorf("%w; repeat the command to continue", explain(ctx, err))
+	}
+	return fmt.Errorf("%w; %d removed so far: repeat the command to continue", explain(ctx, err), undone.Removed)
+}
+
+// checkUndone returns an error if reactions are left. It warns if the user had no reaction.
+func checkUndone(std cli.Streams, undone erasure.Undone, whyLeft string) error {
+	switch {
 	case undone.Left > 0:
 		return cli.WithStatus(cli.StatusRefused, fmt.Errorf("left %s: %s", cli.Plural(undone.Left, "reaction"), whyLeft))
 	case undone.Removed == 0:
