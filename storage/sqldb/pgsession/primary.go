@@ -204,7 +204,7 @@ func (t *PrimaryTracker) checkTimeline(system, timeline int64) error {
 	if highest := t.timelines[system]; timeline < highest {
 		if t.loggedAt != highest { // the summary of an earlier failure would hide this new cause
 			t.loggedAt = highest
-			t.Log.Warn("refusing a database server", zap.Error(ErrReplaced))
+			t.Log.Warn("refusing a database server", zap.Error(ErrReplaced), zap.Int64("timeline", timeline), zap.Int64("current_timeline", highest))
 		}
 		return ErrReplaced
 	}

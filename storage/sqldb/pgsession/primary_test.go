@@ -5,13 +5,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 // R46
 func TestTimelinesAreComparedWithinOneSystem(t *testing.T) {
 	t.Parallel()
 	changes := 0
-	tracker := &PrimaryTracker{OnChange: func() { changes++ }, Log: zap.NewNop()}
+	core, warnings := observer.New(zap.WarnLevel)
+	tracker := &PrimaryTracker{OnChange: func() { changes++ }, Log: zap.New(core)}
 	for _, step := range []struct {
 		server   status
 		want     error
@@ -31,6 +33,7 @@ func TestTimelinesAreComparedWithinOneSystem(t *testing.T) {
 		require.Equal(t, step.identity, tracker.Identity())
 		require.Equal(t, step.changes, changes, step.server.identity)
 	}
+	require.Equal(t, 1, warnings.Len(), "a replaced primary is logged once")
 }
 
 // R46
