@@ -99,8 +99,7 @@ const user = (name) => page.getByRole('group', { name });
 const sameCounts = /^(\d+)\|\1\|\1$/;
 
 scenario('Three regions: a like and a switch reach every count, and survive a reload', async () => {
-  await shows('.total b', /^([\d,]{2,}\|?){3}$/);
-  assert.ok((await numbers('.total b'))[0] > (await page.locator('.strip i').count()), 'the count must start above the reactions of this page');
+  await matches(async () => String(Math.min(...(await numbers('.total b'))) >= 480), /true/); // the likes that the Lab adds at its start
   await picture('#three', 'counts', 4000); // waits until the charts have data
   await press(button('Like', user('Ada, Europe')));
   await shows('#three figcaption', /Ada's like .*Europe after.*America after.*Asia after/);
@@ -141,10 +140,24 @@ scenario('Break it: each race or retry makes a naive counter wrong, and never Li
   await picture('#break', 'break', 1200);
 });
 
+scenario('Break it: Stop ends the 1,000 users after their current round', async () => {
+  const held = new Promise((resolve) => page.route('**/clicks', resolve, { times: 1 }));
+  await press(button('Send 1,000 users'));
+  const firstRequest = await held;
+  await press(button('Stop sending'));
+  await firstRequest.continue();
+  await shows('#break figcaption', /^40 users\..*New errors/);
+  await button('Send 1,000 users').waitFor();
+}, { reducedMotion: 'reduce' });
+
 scenario('Hot video: every design gets a limit, and group commit beats one row', async () => {
   await press(button('Find every limit'));
+  await shows('#hot figcaption', /All bars take/);
+  const lastMeasurement = page.waitForResponse('**/measure');
   await press(button('Stop measuring'));
-  await shows('#hot figcaption', /Stopped/);
+  await lastMeasurement;
+  await delay(500); // a run that continues changes the caption at once
+  assert.match(await texts('#hot figcaption'), /Stopped/);
   await press(button('Find every limit'));
   await shows('#hot figcaption', /With 2,048 clients and a share of 100 %/, 150_000);
   await shows('.limit', /^(S[a-z ]+ at [\d,]+ clients?\|?){4}$/);

@@ -63,9 +63,12 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	}
 	defer db.Close()
 	l := &lab{Config: cfg, db: db}
-	seedCtx, cancelSeed := context.WithTimeout(ctx, nodeTimeout)
-	_ = l.seed(seedCtx, countsVideo, earlierUsers) // after a failure, the count only starts lower
-	cancelSeed()
+	var seeding sync.WaitGroup
+	seeding.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		_ = l.seed(ctx, countsVideo, earlierUsers) // after a failure, the count only starts lower
+	})
 	server := &http.Server{
 		Handler: l.handler(rand.Text()), ReadTimeout: callTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -74,6 +77,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	if err = server.Serve(listener); errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}
+	seeding.Wait()
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	return errors.Join(err, l.cleanUp(cleanupCtx))

@@ -19,6 +19,6 @@ export function startButton({ regions }: Setup) {
   const snippet = `<script type="module" src="${regions[0].url}/likewise.js"></script>\n<like-button video-id="cat" visitors token-url=""></like-button>`;
   text($('#snippet'), snippet);
   $('#copy').onclick = () => navigator.clipboard.writeText(snippet).then(
-    () => report('#button', 'Copied. Paste the lines into index.html, run “python3 -m http.server” in its folder, and open http://localhost:8000.'),
+    () => report('#button', 'Copied. Paste the lines into index.html, run “python3 -m http.server” in its folder, and open http://localhost:8000. Europe must be running.'),
     () => report('#button', 'The browser refused to copy. Select the two lines, and copy them by hand.'));
 }

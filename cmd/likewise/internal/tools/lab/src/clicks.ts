@@ -41,11 +41,11 @@ let history: Counters[] = [];
 let queue: Promise<unknown> = Promise.resolve();
 let waiting = 0; // tasks in the queue that have not started
 
-/** Runs a task after the earlier tasks, so that each result belongs to one click. */
+/** Runs a task after the running task, so that each result belongs to one click. A later click replaces a waiting scenario. */
 function enqueue(task: () => unknown) {
   if ($('#lanes').getBoundingClientRect().height < innerHeight) $('#lanes').scrollIntoView({ block: 'nearest' });
   waiting++;
-  queue = queue.then(() => waiting--).then(task).catch((error: Error) => {
+  queue = queue.then(() => (--waiting === 0 || task === reset) && task()).catch((error: Error) => {
     reset(); // some counters may have missed a click
     report(panel, `The counters start again, because a request failed: ${error.message}.`);
   });
@@ -121,16 +121,21 @@ async function runScenario({ name, steps: stepsOf, explanation }: Scenario) {
   summarize(name, start, explanation);
 }
 
+function setSending(sending: boolean) {
+  $('#lanes').classList.toggle('busy', sending);
+  text($('#scenarios .main'), sending ? 'Stop sending' : 'Send 1,000 users');
+}
+
 /** Sends the users in rounds of 40. A click on any control ends the run after the current round. */
 async function runManyUsers() {
   const start = history.at(-1)!;
   let sent = 0;
   $('.timeline').replaceChildren(h('li.now', '1,000 users like the video. One in eight hits a race or a retry, and some of these switch to dislike.'));
   designs.forEach((design) => text(laneElement(design, 'small'), ''));
-  $('#lanes').classList.add('busy');
+  setSending(true);
   try {
     for (let round = 0; round < 25 && !waiting; round++) {
-      caption(panel, `${count(sent)} of 1,000 users … Any button stops the run.`);
+      caption(panel, `${count(sent)} of 1,000 users …`);
       const stepLists = [0, 1, 2, 3].map((i) => scenarios[(round + i) % scenarios.length].steps(newID()));
       const scenarioUsers = new Set(stepLists.flatMap(([{ clicks }]) => clicks.map(({ user }) => user))).size;
       await sendClicks([...stepLists.map(([first]) => first.clicks), ...Array.from({ length: 40 - scenarioUsers }, () => [like(newID())])]);
@@ -139,7 +144,7 @@ async function runManyUsers() {
       await sleep(0);
     }
   } finally {
-    $('#lanes').classList.remove('busy');
+    setSending(false);
   }
   summarize(`${count(sent)} users`, start, 'The errors add up, and a bare number cannot tell which likes were wrong.');
 }
@@ -166,7 +171,7 @@ export function startClicks() {
     ...designs.map(lane));
   $('#scenarios').append(
     ...scenarios.map((scenario) => button('btn', () => enqueue(() => runScenario(scenario)), svg('viewBox="0 0 28 20"', `<path d="${scenario.icon}"/>`), scenario.name)),
-    button('btn.main', () => enqueue(runManyUsers), 'Send 1,000 users'),
+    button('btn.main', () => enqueue($('#lanes').matches('.busy') ? () => {} : runManyUsers), 'Send 1,000 users'),
     button('btn.quiet', () => enqueue(reset), 'Start again'));
   reset();
 }

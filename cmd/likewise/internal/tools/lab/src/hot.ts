@@ -21,6 +21,7 @@ const rate = (n: number) => Number(n.toPrecision(2)).toLocaleString('en');
 const clients = (level: number) => `${count(levels[level])} client${level ? 's' : ''}`;
 let lastRun = 0;
 let sweeping = false;
+let inFlight: Promise<unknown> | undefined; // the latest request; queued requests would use up the browser's connections
 
 /** Returns the first level that no other level clearly beats, or -1 while a level is not measured. */
 function limitOf(measured: (Measurement | undefined)[]) {
@@ -58,11 +59,12 @@ async function measure(wanted: number[]) {
   await sleep(300); // arrow keys change a slider several times
   for (const level of wanted) {
     for (const { id, name } of designs) {
+      await inFlight;
       if (thisRun !== lastRun) return;
       clientsInput.valueAsNumber = level;
       draw();
       caption(panel, `Measuring “${name}” with ${clients(level)} … ${sweeping ? 'All bars take a minute or more. You can stop at any time.' : ''}`);
-      const { reply, error } = await call('measure', { design: id, clients: levels[level], share });
+      const { reply, error } = await (inFlight = call('measure', { design: id, clients: levels[level], share }));
       if (thisRun !== lastRun) return;
       if (!reply) return stop(`The measurement failed: ${error}.`);
       results.set(`${id} ${share} ${level}`, reply);
@@ -90,7 +92,7 @@ function compare(perSecond: number, other: number) {
 function summary(level: number, share: number) {
   const [row, shards, group, async] = designs.map(({ id }) => resultsOf(id)[level]!.perSecond);
   const reason = level === 0 ? 'A single client never waits for a lock, and has no other likes to share a commit with.'
-    : group <= noise * row ? 'Shared commits brought no clear gain in this run.'
+    : Math.max(group, async) <= noise * row ? 'Shared commits brought no clear gain in this run.'
     : shards > noise * row ? 'More rows shorten the queue for a row’s lock, and group commit needs fewer commits.'
     : 'More rows alone brought no clear gain: each like still needs its own transaction.';
   return `With ${clients(level)} and a share of ${share} %, one row stored ${rate(row)} likes a second. Against that, 64 rows stored ${compare(shards, row)}, `
