@@ -114,7 +114,7 @@ CREATE TABLE IF NOT EXISTS public.slots (
 -- The slot's counting mode. If it is true, a write leaves the counter shards to the projector.
 ALTER TABLE public.slots ADD COLUMN IF NOT EXISTS counts_async BOOL NOT NULL DEFAULT false;
 
--- Every batch writes a new version of a head. Old versions are never read, so they can expire early.
+-- Every batch writes a new version of a head. Only short snapshot reads need old versions, so these versions can expire early.
 ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 
 -- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
