@@ -61,6 +61,12 @@ func (s *scripted) LookUp(context.Context, *txn.Attempt) (bool, error) {
 	return false, errors.New("no look-up in this test")
 }
 
+// hang is an attempt that blocks until ctx ends, and then reports an outage.
+func hang(ctx context.Context, _ []storage.Set) *txn.Error {
+	<-ctx.Done()
+	return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
+}
+
 // inBubble runs test with a committer and a scripted database, in a synctest bubble.
 func inBubble(t *testing.T, cfg Config, db *scripted, test func(t *testing.T, c *Committer)) {
 	t.Helper()
@@ -81,7 +87,7 @@ func withCommitter(t *testing.T, cfg Config, oneSlot bool, db transactor, test f
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = c.Run(ctx, finish) // tests that check this error call run directly
+		_ = c.Run(ctx, finish) // tests that check this error call Run directly
 	}()
 	defer func() {
 		stop()
@@ -200,10 +206,7 @@ func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
 // to be up, the write waits until its deadline.
 func TestWriteFailsFastWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
-	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
-		<-ctx.Done()
-		return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
-	}}
+	db := &scripted{attempt: hang}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
 		require.ErrorIs(t, within(t, c, 1, 5*time.Second), context.DeadlineExceeded, "the database appears to be up")
 		isDown := atomic.Bool{}
@@ -299,28 +302,11 @@ func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 	})
 }
 
-// failingCommitDB is a fake database whose transactions can fail after COMMIT was sent.
-type failingCommitDB struct {
-	*scripted
-	attempt func() *txn.Error
-}
-
-func (d *failingCommitDB) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*txn.Attempt, *txn.Error) {
-	if f := d.attempt(); f != nil {
-		for i := range sets {
-			stillWaiting(i)
-		}
-		return nil, f
-	}
-	return d.scripted.Run(ctx, sets, stillWaiting)
-}
-
 func TestExpiredWritesDoNotFillQueue(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(ctx context.Context, sets []storage.Set) *txn.Error {
 		if sets[0].Slot == 7 {
-			<-ctx.Done()
-			return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
+			return hang(ctx, sets)
 		}
 		return nil
 	}}
@@ -338,10 +324,7 @@ func TestExpiredWritesDoNotFillQueue(t *testing.T) {
 func TestDrainTimeoutFailsPendingWrites(t *testing.T) { // R44
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
-			<-ctx.Done()
-			return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
-		}}
+		db := &scripted{attempt: hang}
 		cfg := Config{Workers: 1, BatchLimit: 1, RequestTimeout: time.Minute}.WithDefaults()
 		c := newCommitter(cfg, false, db, newMetrics(nil), zap.NewNop())
 		ctx, stop := context.WithCancel(t.Context())

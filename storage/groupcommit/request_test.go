@@ -75,6 +75,22 @@ func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
 	})
 }
 
+// failingCommitDB is a fake database whose transactions can fail after COMMIT was sent.
+type failingCommitDB struct {
+	*scripted
+	attempt func() *txn.Error
+}
+
+func (d *failingCommitDB) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*txn.Attempt, *txn.Error) {
+	if f := d.attempt(); f != nil {
+		for i := range sets {
+			stillWaiting(i)
+		}
+		return nil, f
+	}
+	return d.scripted.Run(ctx, sets, stillWaiting)
+}
+
 // A COMMIT that failed because of a conflict certainly applied nothing. A caller that gives
 // up during the retry gets a definite error.
 func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
