@@ -8,8 +8,8 @@ import (
 	"likewise/storage"
 )
 
-// threeRegions divides the slots into equal consecutive ranges, one per given region.
-func threeRegions(names ...string) (homes storage.SlotRegions) {
+// homesOf divides the slots into equal consecutive ranges, one per given region.
+func homesOf(names ...string) (homes storage.SlotRegions) {
 	for slot := range homes {
 		homes[slot] = names[slot*len(names)/storage.Slots]
 	}
@@ -30,7 +30,7 @@ func TestStatementsNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	require.Nil(t, by, "no placement is known yet")
 	require.NotContains(t, texts[LockHeads], "home_region")
 
-	updated, err := c.setPlacement(1, threeRegions("eu", "us", "ap"))
+	updated, err := c.setPlacement(1, homesOf("eu", "us", "ap"))
 	require.NoError(t, err)
 	require.True(t, updated)
 	for slot, region := range map[int64]string{0: "eu", 85: "eu", 86: "us", 170: "us", 171: "ap", 255: "ap"} {
@@ -46,7 +46,7 @@ func TestStatementsNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	_, by = c.ForSlots(0, 1)
 	require.Nil(t, by, "two slots may be in different regions")
 
-	updated, err = c.setPlacement(3, threeRegions("o'hare"))
+	updated, err = c.setPlacement(3, homesOf("o'hare"))
 	require.NoError(t, err)
 	require.True(t, updated)
 	texts, _ = c.ForSlots(200)
@@ -57,7 +57,7 @@ func TestInvalidatedPlacementIsNotReused(t *testing.T) {
 	t.Parallel()
 	c := newTestCatalog(t, cockroachDB())
 	place := func(number int64) bool {
-		updated, err := c.setPlacement(number, threeRegions("eu", "us", "ap"))
+		updated, err := c.setPlacement(number, homesOf("eu", "us", "ap"))
 		require.NoError(t, err)
 		return updated
 	}

@@ -41,7 +41,7 @@ func (s *scriptedPlacement) read(context.Context) (int64, storage.SlotRegions, e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
-	return s.number, threeRegions("eu", "us", "ap"), s.err
+	return s.number, homesOf("eu", "us", "ap"), s.err
 }
 
 // withPlacementLoader runs test in a synctest bubble, with a placementLoader that reads from db.
