@@ -259,6 +259,13 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
 	storagetest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
+	migratedRoles, err := db.writer.Roles(t.Context())
+	require.NoError(t, err)
+	t.Cleanup(func() { // roles belong to the server, so they outlive the test's database
+		roles := strings.Join(append(migratedRoles, name), ", ")
+		_, err := db.conn.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+roles+"; DROP ROLE "+roles)
+		require.NoError(t, err)
+	})
 	as, err := url.Parse(db.url)
 	require.NoError(t, err)
 	as.User = url.UserPassword(name, "secret")
