@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 )
 
@@ -65,7 +65,7 @@ func TestKubernetesAPIServerAcceptsGuideAndOverlays(t *testing.T) {
 // startAPIServer starts etcd and kube-apiserver. It points kubectl's contexts eu, us and ap at that server.
 func startAPIServer(t *testing.T) {
 	t.Helper()
-	dir, etcd, addr := t.TempDir(), "http://"+freeAddr(t), freeAddr(t)
+	dir, etcd, addr := t.TempDir(), "http://"+testcluster.FreeAddr(t), testcluster.FreeAddr(t)
 	key, tokens, config := filepath.Join(dir, "key"), filepath.Join(dir, "tokens"), filepath.Join(dir, "config")
 	host, port, err := net.SplitHostPort(addr)
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ current-context: eu`), 0o600))
 	t.Setenv("KUBECONFIG", config)
 	t.Setenv("KUBECACHEDIR", dir)
 
-	requireEtcd := start(t, "etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-peer-urls", "http://"+freeAddr(t),
+	requireEtcd := start(t, "etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-peer-urls", "http://"+testcluster.FreeAddr(t),
 		"--listen-client-urls", etcd, "--advertise-client-urls", etcd)
 	requireServer := start(t, "kube-apiserver", "--etcd-servers", etcd, "--cert-dir", dir, "--token-auth-file", tokens,
 		"--bind-address", host, "--secure-port", port, "--advertise-address", host, "--endpoint-reconciler-type", "none",
@@ -103,11 +103,4 @@ func start(t *testing.T, program string, args ...string) (requireRunning func())
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return func() { require.True(t, p.Running(), process.Tail(log.Name())) }
-}
-
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	addr, err := loopback.FreeAddr(t.Context(), loopback.Host())
-	require.NoError(t, err)
-	return addr
 }

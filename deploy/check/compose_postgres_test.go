@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
@@ -59,10 +58,8 @@ func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 	require.Empty(t, database.Ports)
 	require.Equal(t, "volume", database.Volumes[0].Type)
 
-	addr, err := loopback.FreeAddr(t.Context(), loopback.Host())
-	require.NoError(t, err)
-	ops, err := loopback.FreeAddr(t.Context(), loopback.Host())
-	require.NoError(t, err)
+	addr := testcluster.FreeAddr(t)
+	ops := testcluster.FreeAddr(t)
 	addresses := strings.NewReplacer("postgres:5432", startComposePostgres(t, database.Environment), "0.0.0.0:8080", addr, "127.0.0.1:8080", addr)
 	env := []string{"PATH=" + filepath.Dir(testcluster.Binary(t)) + ":" + os.Getenv("PATH"), "LIKEWISE_ADDR=" + ops, "LIKEWISE_OPS_LISTEN=" + ops}
 	for name, value := range node.Environment {

@@ -93,12 +93,12 @@ func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
 	}
 	run(t, nil, "env", envArgs("likewise-migrate", nil)...)
 
-	secrets, seed := filepath.Join(runPrepare(t), "secrets"), freeAddr(t)
+	secrets, seed := filepath.Join(runPrepare(t), "secrets"), testcluster.FreeAddr(t)
 	var nodes []string
-	for i, gossip := range []string{seed, freeAddr(t), freeAddr(t)} {
-		api, peer := freeAddr(t), freeAddr(t)
+	for i, gossip := range []string{seed, testcluster.FreeAddr(t), testcluster.FreeAddr(t)} {
+		api, peer := testcluster.FreeAddr(t), testcluster.FreeAddr(t)
 		requireRunning := start(t, "env", envArgs("likewise", map[string]string{
-			"NAME": fmt.Sprint("eu-", i), "LISTEN": api, "OPS_LISTEN": freeAddr(t), "JOIN": seed,
+			"NAME": fmt.Sprint("eu-", i), "LISTEN": api, "OPS_LISTEN": testcluster.FreeAddr(t), "JOIN": seed,
 			"GOSSIP_LISTEN": gossip, "GOSSIP_ADVERTISE": gossip, "PEER_LISTEN": peer, "PEER_ADVERTISE": peer,
 			"PEER_CA": secrets + "/ca.pem", "PEER_CERT": secrets + "/node.pem", "PEER_KEY": secrets + "/node.key",
 		})...)

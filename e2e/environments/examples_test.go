@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/loopback"
 )
 
 // R61: the React example must compile with the types of the packed client, and pass the tests in example/react.mjs.
@@ -19,10 +18,8 @@ func TestExamplesInChromium(t *testing.T) {
 	app := installReactExample(t)
 	run(t, filepath.Join(app, "../node_modules/.bin/tsc"), "--project", app)
 
-	appAddr, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-	require.NoError(t, err)
-	siteAddr, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-	require.NoError(t, err)
+	appAddr := sharedAddr(t)
+	siteAddr := sharedAddr(t)
 	n := startNode(t, cluster.Config{Args: []string{"--cors-origins", "http://" + appAddr + ",http://" + siteAddr}})
 	startExampleSite(t, siteAddr, n.Addr())
 	t.Log(run(t, "node", "--test-reporter=spec", "react.mjs", lookPath(t, "chromium"), app, appAddr, siteAddr, n.Addr()))

@@ -117,18 +117,18 @@ func failoverGuide(t *testing.T, language string, replacements ...string) string
 // startPatroni starts etcd and the members. db1 becomes the primary, and db2 the synchronous standby.
 func startPatroni(t *testing.T) *patroni {
 	t.Helper()
-	etcd := freeAddress(t)
+	etcd := testcluster.FreeAddr(t)
 	startDaemon(t, process.Spec{Path: lookPath(t, "etcd"), Args: []string{
 		"--data-dir", t.TempDir(), "--listen-client-urls", "http://" + etcd, "--advertise-client-urls", "http://" + etcd,
-		"--listen-peer-urls", "http://" + freeAddress(t),
+		"--listen-peer-urls", "http://" + testcluster.FreeAddr(t),
 	}})
 	p := &patroni{t: t}
 	for i := range 3 {
-		m := &patroniMember{address: freeAddress(t), dir: publicTempDir(t)}
+		m := &patroniMember{address: testcluster.FreeAddr(t), dir: publicTempDir(t)}
 		m.config = filepath.Join(m.dir, "config.yml")
 		require.NoError(t, os.Chmod(m.dir, 0o777)) // Patroni may run under another account
 		writeFile(t, m.dir, "config.yml", failoverGuide(t, "yaml",
-			"name: db1", fmt.Sprint("name: db", i+1), "db1:5432", m.address, "db1:8008", freeAddress(t), "etcd1:2379,etcd2:2379,etcd3:2379", etcd,
+			"name: db1", fmt.Sprint("name: db", i+1), "db1:5432", m.address, "db1:8008", testcluster.FreeAddr(t), "etcd1:2379,etcd2:2379,etcd3:2379", etcd,
 			"/usr/lib/postgresql/15/bin", postgresBin(t, "15"), "/var/lib/postgresql", m.dir))
 		p.members, p.servers = append(p.members, m), strings.TrimPrefix(p.servers+","+m.address, ",")
 		p.start(m)

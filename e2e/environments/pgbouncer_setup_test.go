@@ -14,6 +14,7 @@ import (
 
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
 )
@@ -77,7 +78,7 @@ type pgbouncer struct {
 func startPgBouncer(t *testing.T, mode poolMode, databaseURL string) *pgbouncer {
 	t.Helper()
 	b := &pgbouncer{mode: mode, dir: publicTempDir(t), url: parseURL(t, databaseURL)}
-	b.url.Host = freeAddress(t)
+	b.url.Host = testcluster.FreeAddr(t)
 	password, _ := b.url.User.Password()
 	writeFile(t, b.dir, "users", fmt.Sprintf("%q %q\n", b.url.User.Username(), password))
 	b.configure(t, databaseURL)

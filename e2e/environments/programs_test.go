@@ -111,10 +111,10 @@ func publicTempDir(t *testing.T) string {
 	return dir
 }
 
-// freeAddress returns an unused host:port on a loopback IP address.
-func freeAddress(t *testing.T) string {
+// sharedAddr returns an unused port of 127.0.0.1 as host:port. The example site listens only on that IP address.
+func sharedAddr(t *testing.T) string {
 	t.Helper()
-	address, err := loopback.FreeAddr(t.Context(), loopback.Host())
+	addr, err := loopback.FreeAddr(t.Context(), loopback.Shared)
 	require.NoError(t, err)
-	return address
+	return addr
 }

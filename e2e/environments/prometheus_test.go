@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 )
 
@@ -86,7 +87,7 @@ scrape_configs:
 	for _, node := range regexp.MustCompile(`(\w+)-\d+ \(pid .* metrics at http://(\S+)/metrics`).FindAllStringSubmatch(d.output(t), -1) {
 		config += fmt.Sprintf("  - {labels: {region: %s}, targets: [%q]}\n", node[1], node[2])
 	}
-	dir, address := t.TempDir(), freeAddress(t)
+	dir, address := t.TempDir(), testcluster.FreeAddr(t)
 	writeFile(t, dir, "prometheus.yaml", config)
 	p := prometheusServer{startDaemon(t, process.Spec{Path: lookPath(t, "prometheus"), Dir: dir, Args: []string{
 		"--config.file=prometheus.yaml", "--storage.tsdb.path=data", "--web.listen-address=" + address,

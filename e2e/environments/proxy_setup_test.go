@@ -14,6 +14,7 @@ import (
 
 	"likewise/deploy/local/certs"
 	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
 )
 
 // reverseProxy is a running nginx or HAProxy, with a configuration file from deploy/.
@@ -31,7 +32,7 @@ func newTLSProxy(t *testing.T, file string, nodes []string) *reverseProxy {
 	require.NoError(t, err)
 	cert, key, err := authority.Issue("proxy")
 	require.NoError(t, err)
-	p := &reverseProxy{addr: freeAddress(t), dir: t.TempDir()}
+	p := &reverseProxy{addr: testcluster.FreeAddr(t), dir: t.TempDir()}
 	p.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: certs.PeerName, MinVersion: tls.VersionTLS12}
 	p.tls.RootCAs.AppendCertsFromPEM(authority.CA())
 	writeFile(t, p.dir, "site.pem", string(cert))
@@ -74,10 +75,10 @@ func startHAProxy(t *testing.T, nodes ...string) *reverseProxy {
 
 func startComposeHAProxy(t *testing.T, nodes ...string) *reverseProxy {
 	t.Helper()
-	p := &reverseProxy{addr: freeAddress(t), dir: t.TempDir()}
+	p := &reverseProxy{addr: testcluster.FreeAddr(t), dir: t.TempDir()}
 	pairs := []string{"bind :8080", "bind " + p.addr}
 	for i, region := range []string{"eu", "us", "ap"} {
-		pairs = append(pairs, fmt.Sprint("bind :", 8081+i), "bind "+freeAddress(t),
+		pairs = append(pairs, fmt.Sprint("bind :", 8081+i), "bind "+testcluster.FreeAddr(t),
 			"likewise-"+region+"-1:8080", nodes[i], "likewise-"+region+"-2:8080", nodes[i])
 	}
 	p.install(t, "compose/cockroachdb/haproxy.cfg", pairs)

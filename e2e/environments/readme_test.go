@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/storage/storagetest"
@@ -80,11 +79,4 @@ func requireSiteUserCanLike(t *testing.T, sh *shell, script, api string) {
 	bearer := run(t, "curl", "-sf", "--cookie", "example_user=bob", site+"/like-token")
 	require.Regexp(t, `"changed": *true`, run(t, "curl", "-s", "-X", "PUT", api+"/v1/videos/dog/reaction",
 		"-H", "Authorization: Bearer "+bearer, "-H", "Content-Type: application/json", "-d", `{"reaction": "LIKE"}`))
-}
-
-func sharedAddr(t *testing.T) string {
-	t.Helper()
-	addr, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-	require.NoError(t, err)
-	return addr
 }

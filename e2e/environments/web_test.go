@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/storage/storagetest"
@@ -29,12 +28,7 @@ const (
 // R3, R14, R15, R61: the like button must pass the browser tests in the folder "example". Each file is a subtest.
 // To run only some scenarios, set LIKEWISE_SCENARIOS to a regular expression for their names.
 func TestButtonInChromium(t *testing.T) {
-	origin := func() string { // the example site listens only on 127.0.0.1
-		address, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-		require.NoError(t, err)
-		return address
-	}
-	site, listedOrigin, unlistedOrigin := origin(), origin(), origin()
+	site, listedOrigin, unlistedOrigin := sharedAddr(t), sharedAddr(t), sharedAddr(t)
 	databaseURL := storagetest.EmptyURL(t)
 	start := func(args ...string) node {
 		// The test inserts a count for the video "huge" without any reactions. Turn off the reconcile job, which would
@@ -65,8 +59,7 @@ func TestButtonInChromium(t *testing.T) {
 // R61: the like button must pass the browser tests in example/firefox.mjs.
 func TestButtonInFirefox(t *testing.T) {
 	t.Parallel()
-	site, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-	require.NoError(t, err)
+	site := sharedAddr(t)
 	n := startNode(t, cluster.Config{Args: []string{"--visitors", "--cors-origins", "loopback"}})
 	firefox, err := exec.LookPath("firefox-esr")
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
@@ -32,8 +31,7 @@ const (
 func TestExampleSiteNotifiesAuthorOnceForEachPostAndUser(t *testing.T) {
 	t.Parallel()
 	n, dir := startNode(t, cluster.Config{}), t.TempDir()
-	site, err := loopback.FreeAddr(t.Context(), loopback.Shared)
-	require.NoError(t, err)
+	site := sharedAddr(t)
 	startExampleSite(t, site, n.Addr(), "LIKEWISE_WEBHOOK_SECRET="+webhookSecret)
 
 	writeFile(t, dir, "likes.csv", "user_id,video_id,reaction,created_at\nIvan,post-1,LIKE,2019-05-01T12:00:00Z\n")
