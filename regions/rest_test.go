@@ -42,9 +42,9 @@ func TestREST(t *testing.T) {
 		require.Equal(t, "NONE", requireOK(http.MethodDelete, path+"?expectedVersion=2", "").Body["reaction"])
 		require.Equal(t, storage.State{Version: 3}, n.store.DB.State("cat", "alice"))
 
-		const allCharacters = "-._~:@+=,|ABCxyz019" // R13
-		requireOK(http.MethodPut, "/v1/videos/"+allCharacters+"/reaction", `{"reaction":"LIKE"}`)
-		require.Equal(t, storage.Like, n.store.DB.State(allCharacters, "alice").Reaction)
+		const idWithPunctuation = "-._~:@+=,|ABCxyz019" // R13
+		requireOK(http.MethodPut, "/v1/videos/"+idWithPunctuation+"/reaction", `{"reaction":"LIKE"}`)
+		require.Equal(t, storage.Like, n.store.DB.State(idWithPunctuation, "alice").Reaction)
 
 		got = n.rest(t, restCall{Method: http.MethodOptions, Path: path})
 		require.Equal(t, http.StatusNoContent, got.Status)

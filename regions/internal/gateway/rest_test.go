@@ -55,11 +55,11 @@ func TestRESTPathNamesExactlyOneVideoOrIsRejected(t *testing.T) {
 	t.Parallel()
 	g := newTestGateway()
 	putTo := func(path string) response { return g.do(request{method: http.MethodPut, target: path, body: likeBody}) }
-	const allowed = "-._~:@+=,|ABCxyz019"
+	const punctuated = "-._~:@+=,|ABCxyz019"
 	longest := strings.Repeat("a", 255)
 
 	for segment, video := range map[string]string{
-		allowed: allowed, url.PathEscape(allowed): allowed, longest: longest,
+		punctuated: punctuated, url.PathEscape(punctuated): punctuated, longest: longest,
 		"%63at": "cat", "..": "..", ".": ".", "%2e%2e": "..", "a:b": "a:b", "reaction": "reaction",
 		"c%2561t": "c%61t", "a%2Fb": "a/b", "a%252Fb": "a%2Fb", "%25": "%", "%D0%BA": "к", "a%20b": "a b", "a+b": "a+b", "a;b": "a;b",
 		"{video_id}": "{video_id}", "cat:batchGet": "cat:batchGet",
