@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
@@ -82,7 +83,7 @@ func TestConnectGETChecksQuery(t *testing.T) {
 	for _, tt := range []struct {
 		query  string
 		status int
-		body   string
+		body   string // a part of the error
 	}{
 		{`connect=v1&encoding=json&message={"videoId":"cat"}`, 200, ""},
 		{`encoding=proto&base64=1&message=` + encoded, 200, ""},
@@ -102,7 +103,12 @@ func TestConnectGETChecksQuery(t *testing.T) {
 	} {
 		got := g.do(get(likewisev1connect.ReactionServiceGetCountsProcedure + "?" + tt.query))
 		require.Equal(t, tt.status, got.status, "%s: %s", tt.query, got.body)
+		if tt.status == http.StatusOK {
+			requireReceived(t, &likewisev1.GetCountsRequest{VideoId: "cat"}, got)
+			continue
+		}
 		require.Contains(t, got.body, tt.body)
+		require.Nil(t, got.received, tt.query)
 	}
 }
 
@@ -111,10 +117,10 @@ func TestGRPCWebRequiresExactlyOneFrame(t *testing.T) {
 	g := newTestGateway()
 	valid := frame(`{"videoId":"cat","reaction":"LIKE"}`)
 	for name, tt := range map[string]struct{ body, message string }{
-		"truncated frame":      {valid[:9], ""},
+		"truncated frame":      {valid[:9], "promised 35 bytes in enveloped message, got 4"},
 		"two frames":           {valid + frame("{}"), "multiple messages"},
 		"invalid second frame": {valid + frame("{"), "multiple messages"},
-		"length of 4 GiB":      {"\x00\xff\xff\xff\xff{}", ""},
+		"length of 4 GiB":      {"\x00\xff\xff\xff\xff{}", "promised 4294967295 bytes in enveloped message, got 2"},
 		"no frame":             {"", "zero messages"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,9 +3,11 @@ package gateway
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -119,14 +121,14 @@ func requireSameFields(t *testing.T, body []byte, received *likewisev1.SetReacti
 	require.ErrorIs(t, err, io.EOF)
 
 	var key string
-	var hasVersion bool
+	var version any
 	for name, value := range members {
 		switch name {
 		case "reaction":
 		case "idempotencyKey", "idempotency_key":
 			key, _ = value.(string)
 		case "expectedVersion", "expected_version":
-			hasVersion = value != nil
+			version = value
 		case "videoId", "video_id":
 			require.Contains(t, []any{"", nil}, value)
 		default:
@@ -136,5 +138,8 @@ func requireSameFields(t *testing.T, body []byte, received *likewisev1.SetReacti
 	require.Equal(t, "cat", received.GetVideoId())
 	require.Equal(t, members["reaction"], received.GetReaction().String())
 	require.Equal(t, key, received.GetIdempotencyKey())
-	require.Equal(t, hasVersion, received.ExpectedVersion != nil)
+	require.Equal(t, version != nil, received.ExpectedVersion != nil)
+	if want, err := strconv.ParseInt(fmt.Sprint(version), 10, 64); err == nil { // skips notations such as 1e2
+		require.Equal(t, want, received.GetExpectedVersion())
+	}
 }
