@@ -96,9 +96,12 @@ func (doc *openapiDocument) requireDocumented(t *testing.T, op openapiOperation,
 		if header.Ref != "" {
 			header = doc.Components.Headers[path.Base(header.Ref)]
 		}
-		if value := got.Header.Get(name); header.Required || value != "" {
-			require.Empty(t, doc.check(header.Schema, value, name))
+		value := got.Header.Get(name)
+		if value == "" {
+			require.False(t, header.Required, "%s: the status %d lacks the header %s", op.OperationID, got.Status, name)
+			continue
 		}
+		require.Empty(t, doc.check(header.Schema, value, name))
 	}
 	if len(documented.Content) == 0 {
 		require.Empty(t, got.Raw)
@@ -106,7 +109,8 @@ func (doc *openapiDocument) requireDocumented(t *testing.T, op openapiOperation,
 	}
 	content, ok := documented.Content[got.Header.Get("Content-Type")]
 	require.True(t, ok, "%s: %s", op.OperationID, got.Header.Get("Content-Type"))
-	require.Empty(t, doc.check(content.Schema, any(got.Body), op.OperationID))
+	require.NotNil(t, got.Body, "%s: the body is not a JSON object: %s", op.OperationID, got.Raw)
+	require.Empty(t, doc.check(content.Schema, got.Body, op.OperationID))
 }
 
 // check describes the first mismatch between value and schema, or returns "". A property of value that is missing from
@@ -116,9 +120,12 @@ func (doc *openapiDocument) check(schema *openapiSchema, value any, location str
 		return doc.check(doc.Components.Schemas[path.Base(schema.Ref)], value, location)
 	}
 	for _, part := range schema.AllOf {
-		if mismatch := doc.check(part, value, location); mismatch != "" || schema.Type == "" {
+		if mismatch := doc.check(part, value, location); mismatch != "" {
 			return mismatch
 		}
+	}
+	if len(schema.AllOf) > 0 && schema.Type == "" {
+		return ""
 	}
 	if len(schema.Enum) > 0 && !slices.Contains(schema.Enum, value) {
 		return fmt.Sprintf("%s: %v is not one of %v", location, value, schema.Enum)
@@ -147,6 +154,8 @@ func (doc *openapiDocument) check(schema *openapiSchema, value any, location str
 		if schema.Type != "boolean" {
 			return location + ": is a boolean"
 		}
+	case nil:
+		return location + ": is null"
 	}
 	return ""
 }
