@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -41,6 +40,7 @@ func requireGuard(t *testing.T, holds bool, promise string) {
 }
 
 var (
+	// oneRegion and threeRegions list the region of each node in a cluster.
 	oneRegion    = []routing.Region{"here", "here", "here"}
 	threeRegions = []routing.Region{"here", "near", "near", "far", "far"}
 
@@ -143,7 +143,7 @@ func (c *cluster) startNode(name string, region routing.Region) *node {
 	})
 	require.NoError(c.t, err)
 	n.ConfigureServer(n.server)
-	go func(l net.Listener) { _ = n.server.ServeTLS(l, "", "") }(listener)
+	go func() { _ = n.server.ServeTLS(listener, "", "") }()
 	go n.Run(c.t.Context())
 	c.t.Cleanup(func() {
 		n.Close()

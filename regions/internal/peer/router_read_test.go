@@ -49,7 +49,9 @@ func (c *cluster) getsIn(region routing.Region) (gets int64) {
 func (c *cluster) requireGetMany(ctx context.Context, failedRegion routing.Region, want error) {
 	c.t.Helper()
 	videos, failed := c.likeSomeVideos(), false
-	for i, outcome := range c.front.GetMany(ctx, "alice", videos) {
+	outcomes := c.front.GetMany(ctx, "alice", videos)
+	require.Len(c.t, outcomes, len(videos))
+	for i, outcome := range outcomes {
 		if c.front.routes.Map().Serving(routing.SlotOf(string(videos[i]), "alice")) == failedRegion {
 			require.ErrorIs(c.t, outcome.Err, want)
 			failed = true
@@ -167,7 +169,10 @@ func TestGetManyRecoversFromPanicInEachGoroutine(t *testing.T) {
 	inCluster(t, threeRegions, func(t *testing.T, c *cluster) {
 		c.isolateFront(testkit.Refuse) // the node that the test calls then reads for all regions itself
 		c.front.store.BeforeGet = func(context.Context) error { panic("corrupt row") }
-		for _, outcome := range c.front.GetMany(t.Context(), "alice", c.likeSomeVideos()) {
+		videos := c.likeSomeVideos()
+		outcomes := c.front.GetMany(t.Context(), "alice", videos)
+		require.Len(t, outcomes, len(videos))
+		for _, outcome := range outcomes {
 			require.ErrorIs(t, outcome.Err, rpc.ErrPanic)
 		}
 	})

@@ -121,7 +121,7 @@ func TestSetLimitsAttemptsWhenNodesReportDatabaseUnavailable(t *testing.T) {
 			n.store.BeforeSet = failWith(errUnavailable)
 		}
 		_, err := c.set("")
-		require.Error(t, err)
+		require.Positive(t, requireErrorType[*storage.UnavailableError](t, err).RetryAfter)
 		byRegion, total := make(map[routing.Region]int64), int64(0)
 		for _, n := range c.nodes {
 			byRegion[n.Region] += n.store.Sets.Load()
