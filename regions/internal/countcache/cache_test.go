@@ -125,6 +125,11 @@ func TestCostCountsVideosThatNeedDatabaseQuery(t *testing.T) {
 		_, cached := f.lookup("uncached")
 		require.False(t, cached)
 
+		advance(331 * ms)
+		misses, refreshes := f.Cost(Freshness{}, "v")
+		require.Zero(t, misses)
+		require.Equal(t, 1, refreshes, "Get would start a refresh in the background")
+
 		advance(3 * time.Second)
 		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v")))
 		f.db.setFault(storage.Primary, refuse)

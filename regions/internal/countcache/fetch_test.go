@@ -267,6 +267,7 @@ func TestGetQueriesFollowerAgainIfEarlierQueryIsTooOld(t *testing.T) {
 		f.Prefetch("v")
 		advance(80 * ms)
 		require.Equal(t, storage.Follower, f.get(strict(50*ms)).Source)
+		require.Len(t, f.db.queriesOn(storage.Follower), 2)
 		require.Empty(t, f.db.queriesOn(storage.Primary))
 	})
 }

@@ -20,7 +20,7 @@ func TestLoadIsSharedAndOutlivesFirstCaller(t *testing.T) {
 		f.db.like("v")
 		f.db.setFault(storage.Follower, func(ctx context.Context) error {
 			assert.Nil(t, ctx.Value(traceKey{}), "the query has a value of the first caller's context")
-			sleep(100 * ms)
+			time.Sleep(100 * ms)
 			return ctx.Err()
 		})
 		first, cancel := context.WithCancel(context.WithValue(t.Context(), traceKey{}, "first"))
@@ -60,7 +60,7 @@ func TestConcurrentReadsWithZeroStalenessSharePrimaryQueries(t *testing.T) {
 				assert.GreaterOrEqual(t, counts.AsOf, arrived)
 				assert.LessOrEqual(t, f.db.now().Sub(arrived), 200*ms)
 			})
-			sleep(200 * time.Microsecond)
+			time.Sleep(200 * time.Microsecond)
 		}
 		calls.Wait()
 		require.Len(t, f.db.queriesOn(storage.Primary), 3, "calls arrive for 200 ms, and a query takes 100 ms")

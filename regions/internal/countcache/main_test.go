@@ -57,13 +57,10 @@ func runInFakeTime(t *testing.T, name string, followerLag time.Duration, test fu
 	t.Run(name, func(t *testing.T) { inFakeTime(t, followerLag, test) })
 }
 
-// sleep advances the fake time. Unlike [advance], it does not call synctest.Wait, so several goroutines may call
-// it at the same time.
-func sleep(d time.Duration) { <-time.After(d) }
-
-// advance advances the fake time, and waits until all background work is blocked.
+// advance advances the fake time, and waits until all background work is blocked. Only one goroutine at a time
+// may call advance, because it calls synctest.Wait.
 func advance(d time.Duration) {
-	sleep(d)
+	time.Sleep(d)
 	synctest.Wait()
 }
 
@@ -97,6 +94,7 @@ func (f fixture) getErr(freshness Freshness) error {
 func (f fixture) getMany(videos []storage.VideoID, freshness Freshness) []Result {
 	f.t.Helper()
 	results := f.GetMany(f.t.Context(), videos, freshness)
+	require.Len(f.t, results, len(videos))
 	for _, result := range results {
 		require.NoError(f.t, result.Err)
 	}

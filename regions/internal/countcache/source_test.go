@@ -26,7 +26,7 @@ func TestSourceForIsFollowerOnlyForDefaultFreshnessThatFollowerMeets(t *testing.
 		runInFakeTime(t, lag.String(), lag, func(t *testing.T, f fixture) {
 			f.get(Freshness{}) // measures the lag
 			require.Equal(t, want, f.SourceFor(Freshness{}))
-			require.Equal(t, storage.Primary, f.SourceFor(Freshness{Strict: true, MaxStaleness: time.Hour}))
+			require.Equal(t, storage.Primary, f.SourceFor(strict(time.Hour)))
 			require.Equal(t, storage.Primary, f.SourceFor(Freshness{After: time.Unix(1, 0)}))
 		})
 	}

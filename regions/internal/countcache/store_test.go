@@ -96,8 +96,8 @@ func (s *fakeStore) databaseTimeLocked(local time.Time) time.Time {
 // commit adds c to the video's history. It sleeps for a microsecond before and afterwards, so that no read has
 // the same timestamp as the commit.
 func (s *fakeStore) commit(video storage.VideoID, c commit) (committedAt time.Time) {
-	sleep(time.Microsecond)
-	defer sleep(time.Microsecond)
+	time.Sleep(time.Microsecond)
+	defer time.Sleep(time.Microsecond)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.at = time.Now()
@@ -155,7 +155,7 @@ func (s *fakeStore) CountShardsOf(ctx context.Context, from storage.Source, vide
 	for i, video := range videos {
 		results[i] = s.snapshot(from, video)
 	}
-	sleep(latency)
+	time.Sleep(latency)
 	return results, nil
 }
 
