@@ -50,7 +50,8 @@ func (ca CA) Issue(tb testing.TB, name string) (cert, key []byte) {
 	return encodePEM("CERTIFICATE", signed.Raw), encodePEM("PRIVATE KEY", der)
 }
 
-// TLS returns a function that returns one certificate for a DNS name, and trusts ca.
+// TLS issues a certificate for a DNS name, and returns a function that builds a TLS configuration. Each configuration
+// presents that certificate, and trusts only ca.
 func (ca CA) TLS(tb testing.TB, name string) func() (*tls.Config, error) {
 	tb.Helper()
 	pair, err := tls.X509KeyPair(ca.Issue(tb, name))

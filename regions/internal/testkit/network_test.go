@@ -73,8 +73,10 @@ func TestNetworkResetsConnectionWhenBlackHoleFaultEnds(t *testing.T) {
 		network.Partition("client", "server", BlackHole)
 		send(t, client, "lost")
 		requireReceives(t, server, "", os.ErrDeadlineExceeded)
+		began := time.Now()
 		_, err := network.Dialer("client")(t.Context(), "tcp", server.LocalAddr().String())
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+		require.Equal(t, dialTimeout, time.Since(began))
 		network.Partition("client", "server", Healthy)
 		requireReceives(t, server, "", syscall.ECONNRESET)
 	})
@@ -90,5 +92,6 @@ func TestNetworkRefuseFaultFailsDialsButKeepsOpenConnections(t *testing.T) {
 		requireReceives(t, server, "hello", os.ErrDeadlineExceeded)
 		network.Reset("client", "server")
 		requireReceives(t, client, "", syscall.ECONNRESET)
+		requireReceives(t, server, "", syscall.ECONNRESET)
 	})
 }

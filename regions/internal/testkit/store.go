@@ -33,7 +33,7 @@ type Store struct {
 	AfterCount  func(context.Context) error // runs after the primary has taken its snapshot
 	BeforeState func(context.Context) error // runs before SetVideoState changes the state
 
-	Follower      *Follower     // nil: the primary also serves reads from the follower
+	Follower      *Follower     // nil: the primary also serves the reads that ask for the follower
 	ProjectionLag time.Duration // is reported with the primary's counts, and subtracted from their as-of
 	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
 
