@@ -48,34 +48,33 @@ func writeCalls() map[string]func(context.Context, likewisev1connect.ReactionSer
 
 type preconditionCase struct {
 	writeFields
-	header    http.Header
-	key       string
-	version   *int64
-	wantError []string // parts of the error message
+	header      http.Header
+	wantKey     string   // the idempotency key that the store receives
+	wantVersion *int64   // the expected version that the store receives
+	wantError   []string // parts of the error message
 }
 
-// R9, R10
 func preconditionCases() map[string]preconditionCase {
 	const key, match, none = "Idempotency-Key", "If-Match", "If-None-Match"
 	return map[string]preconditionCase{
 		"no precondition":               {},
-		"a key by field":                {writeFields: writeFields{key: "k1"}, key: "k1"},
-		"a key by header":               {header: http.Header{key: {"k1"}}, key: "k1"},
-		"a key by both":                 {writeFields: writeFields{key: "k1"}, header: http.Header{key: {"k1"}}, key: "k1"},
+		"a key by field":                {writeFields: writeFields{key: "k1"}, wantKey: "k1"},
+		"a key by header":               {header: http.Header{key: {"k1"}}, wantKey: "k1"},
+		"a key by both":                 {writeFields: writeFields{key: "k1"}, header: http.Header{key: {"k1"}}, wantKey: "k1"},
 		"an empty key":                  {header: http.Header{key: {""}}, wantError: []string{"Idempotency-Key"}},
 		"two keys that differ":          {writeFields: writeFields{key: "k1"}, header: http.Header{key: {"k2"}}, wantError: []string{"idempotency_key", key}},
 		"two key headers":               {header: http.Header{key: {"k1", "k1"}}, wantError: []string{key, "once"}},
 		"a key with a space":            {header: http.Header{key: {"k 1"}}, wantError: []string{key, "printable ASCII"}},
 		"a key not ASCII":               {header: http.Header{key: {"kö"}}, wantError: []string{key, "printable ASCII"}},
 		"an over-long key":              {header: http.Header{key: {strings.Repeat("k", 129)}}, wantError: []string{key, "128"}},
-		"a version by field":            {writeFields: writeFields{expected: new(int64(7))}, version: new(int64(7))},
-		"a version by header":           {header: http.Header{match: {`"7"`}}, version: new(int64(7))},
-		"a version by both":             {writeFields: writeFields{expected: new(int64(7))}, header: http.Header{match: {`"7"`}}, version: new(int64(7))},
-		"version 0":                     {header: http.Header{match: {`"0"`}}, version: new(int64(0))},
-		"the largest version":           {header: http.Header{match: {`"9223372036854775807"`}}, version: new(int64(1<<63 - 1))},
-		"no reaction yet":               {header: http.Header{none: {"*"}}, version: new(int64(0))},
-		"no reaction yet, by both":      {writeFields: writeFields{expected: new(int64(0))}, header: http.Header{none: {"*"}}, version: new(int64(0))},
-		"a key and a version":           {header: http.Header{key: {"k1"}, match: {`"7"`}}, key: "k1", version: new(int64(7))},
+		"a version by field":            {writeFields: writeFields{expected: new(int64(7))}, wantVersion: new(int64(7))},
+		"a version by header":           {header: http.Header{match: {`"7"`}}, wantVersion: new(int64(7))},
+		"a version by both":             {writeFields: writeFields{expected: new(int64(7))}, header: http.Header{match: {`"7"`}}, wantVersion: new(int64(7))},
+		"version 0":                     {header: http.Header{match: {`"0"`}}, wantVersion: new(int64(0))},
+		"the largest version":           {header: http.Header{match: {`"9223372036854775807"`}}, wantVersion: new(int64(1<<63 - 1))},
+		"no reaction yet":               {header: http.Header{none: {"*"}}, wantVersion: new(int64(0))},
+		"no reaction yet, by both":      {writeFields: writeFields{expected: new(int64(0))}, header: http.Header{none: {"*"}}, wantVersion: new(int64(0))},
+		"a key and a version":           {header: http.Header{key: {"k1"}, match: {`"7"`}}, wantKey: "k1", wantVersion: new(int64(7))},
 		"versions that differ":          {writeFields: writeFields{expected: new(int64(6))}, header: http.Header{match: {`"7"`}}, wantError: []string{"expected_version", match}},
 		"If-None-Match and a version":   {writeFields: writeFields{expected: new(int64(6))}, header: http.Header{none: {"*"}}, wantError: []string{"expected_version", none}},
 		"both headers":                  {header: http.Header{match: {`"7"`}, none: {"*"}}, wantError: []string{match, none}},
@@ -101,6 +100,7 @@ func preconditionCases() map[string]preconditionCase {
 	}
 }
 
+// R9, R10
 func TestPreconditions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
@@ -110,8 +110,8 @@ func TestPreconditions(t *testing.T) {
 		for name, c := range preconditionCases() {
 			t.Run(call+", "+name, func(t *testing.T) { // not parallel: the subtests share the channel seen
 				n.store.DB = testkit.NewDatabase()
-				if c.version != nil {
-					n.store.DB.PutState("cat", "alice", storage.State{Version: *c.version})
+				if c.wantVersion != nil {
+					n.store.DB.PutState("cat", "alice", storage.State{Version: *c.wantVersion})
 				}
 				var options []connect.ClientOption
 				for header, values := range c.header {
@@ -130,8 +130,8 @@ func TestPreconditions(t *testing.T) {
 				}
 				require.NoError(t, err)
 				set := <-seen
-				require.Equal(t, c.key, set.IdempotencyKey)
-				require.Equal(t, c.version, set.ExpectedVersion)
+				require.Equal(t, c.wantKey, set.IdempotencyKey)
+				require.Equal(t, c.wantVersion, set.ExpectedVersion)
 				require.Equal(t, storage.None, set.Desired)
 			})
 		}

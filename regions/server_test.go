@@ -99,9 +99,7 @@ func (n *node) as(t *testing.T, user storage.UserID, options ...connect.ClientOp
 // mint returns a token for a user.
 func mint(t *testing.T, user storage.UserID) string {
 	t.Helper()
-	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: string(user)}, time.Hour)
-	require.NoError(t, err)
-	return token
+	return mintClaims(t, auth.Claims{Subject: string(user)})
 }
 
 func clientOf(t *testing.T, addr, token string, options ...connect.ClientOption) likewisev1connect.ReactionServiceClient {

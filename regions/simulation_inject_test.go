@@ -107,7 +107,7 @@ func newSimStore(db *testkit.Database, r simRand) *simStore {
 	s.Follower = &testkit.Follower{
 		Lag: r.between(time.Millisecond, time.Second), Heartbeat: 100 * time.Millisecond,
 		BeforeCount: func(context.Context) error {
-			s.travel()
+			s.networkDelay()
 			return nil
 		},
 	}
@@ -135,9 +135,9 @@ func (s *simStore) outage() time.Duration {
 	return time.Since(s.faultBegan)
 }
 
-// travel sleeps for a random one-way network delay between the node and the database. It returns the store's fault
+// networkDelay sleeps for a random one-way delay between the node and the database. It returns the store's fault
 // from before the sleep, and a channel that is closed when that fault ends.
-func (s *simStore) travel() (fault storeFault, ended <-chan struct{}) {
+func (s *simStore) networkDelay() (fault storeFault, ended <-chan struct{}) {
 	s.mu.Lock()
 	delay := s.random.between(10*time.Microsecond, pick(s.random, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond))
 	fault, ended = s.fault, s.faultEnded
@@ -154,8 +154,9 @@ func (s *simStore) coinFlip() bool {
 
 var errSimUnavailable = &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: testkit.ErrDatabaseDown}
 
+// reachPrimary is a hook for reads. It adds a network delay, and fails while the database is down.
 func (s *simStore) reachPrimary(context.Context) error {
-	if fault, _ := s.travel(); fault == storeDown {
+	if fault, _ := s.networkDelay(); fault == storeDown {
 		return errSimUnavailable
 	}
 	return nil
@@ -164,7 +165,7 @@ func (s *simStore) reachPrimary(context.Context) error {
 // Set commits a write, with a random network delay before and after the commit. The store's current fault can reject
 // the write, delay it, or hide its outcome.
 func (s *simStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	switch fault, ended := s.travel(); fault {
+	switch fault, ended := s.networkDelay(); fault {
 	case storeDown:
 		return storage.Result{}, errSimUnavailable
 	case storeOverloaded:
@@ -178,6 +179,6 @@ func (s *simStore) Set(ctx context.Context, set storage.Set) (storage.Result, er
 		<-ended
 	case storeHealthy, storeLagging:
 	}
-	defer s.travel()
+	defer s.networkDelay()
 	return s.Store.Set(ctx, set)
 }

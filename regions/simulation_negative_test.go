@@ -9,6 +9,8 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
+// TestNegativeSimulation proves that the simulation can detect a defect. It switches one guard (a safety check in the
+// node) off, and runs seeds until the checkers report a violation.
 func TestNegativeSimulation(t *testing.T) {
 	const maxSeeds = 200
 	peers := peersConfig(t, testkit.NewCA(t))
