@@ -116,13 +116,16 @@ func videoIDs(count, length int, mark string) []string {
 func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 	t.Helper()
 	const streams = 48
+	// Pools and stacks shrink in steps, and the periodic checks of tokens add garbage. So the lowest reading counts.
 	used := func() int {
-		for range 3 { // pools and stacks shrink in steps
+		lowest := math.MaxInt
+		for range 4 {
 			runtime.GC()
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			lowest = min(lowest, int(stats.HeapAlloc+stats.StackInuse))
 		}
-		var stats runtime.MemStats
-		runtime.ReadMemStats(&stats)
-		return int(stats.HeapAlloc + stats.StackInuse)
+		return lowest
 	}
 	t.Run(name, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
@@ -132,7 +135,7 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 			cfg.Counts.RefreshAfter, cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour, time.Hour
 		})
 		require.True(t, n.acceptsStream(t, request)) // loads the videos
-		sizes, before := make([]int, 3), used()
+		sizes, before := make([]int, 6), used()
 		for i := range sizes {
 			for j := range streams {
 				require.True(t, n.acceptsStream(t, bytes.ReplaceAll(request, []byte(unshared), fmt.Appendf(nil, "%04d", i*streams+j))))
@@ -140,8 +143,9 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 			after := used()
 			sizes[i], before = (after-before)/streams, after
 		}
+		sizes = sizes[1:] // the first streams reuse the stacks that the runtime has cached from earlier subtests
 		slices.Sort(sizes)
-		size = sizes[1] // the median ignores an allocation that the process makes only once
+		size = sizes[len(sizes)/2] // the median ignores an allocation that the process makes only once
 		t.Logf("%d bytes for each stream, of %d", size, sizes)
 	})
 	return size

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"likewise/regions/internal/guard"
-	"likewise/storage"
 )
 
 // Scopes that a token may carry in its claim "scope" or "scp".
@@ -69,7 +68,7 @@ func (a *Authenticator) Authorize(ctx context.Context, access Access, header htt
 // A public stream needs no token, but a token that the client does send must be valid. The reason is that the node
 // counts the stream against the stream limit of the token's user.
 func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, header http.Header, serve func(context.Context) error) error {
-	credentials := http.Header{"Authorization": header.Values("Authorization")} // a copy for the goroutine below
+	credentials := http.Header{"Authorization": header.Values("Authorization")} // a copy for the later checks
 	if HasToken(credentials) && access == AccessPublic {
 		access = AccessUserOrService
 	}
@@ -80,16 +79,27 @@ func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, head
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if access != AccessPublic {
-		go func() {
-			for storage.Sleep(ctx, streamCheckInterval) {
-				if _, err := a.Identify(ctx, credentials); err != nil {
-					cancel(err)
-				}
-			}
-		}()
+		a.scheduleTokenCheck(ctx, credentials, cancel)
 	}
 	err = serve(ctx)
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+// scheduleTokenCheck verifies a stream's token at each interval until ctx ends, and calls cancel if the token fails.
+// It uses timers, because a waiting goroutine would keep a stack for each stream.
+func (a *Authenticator) scheduleTokenCheck(ctx context.Context, credentials http.Header, cancel context.CancelCauseFunc) {
+	interval, release := context.WithTimeout(ctx, streamCheckInterval)
+	context.AfterFunc(interval, func() {
+		release()
+		if ctx.Err() != nil {
+			return
+		}
+		if _, err := a.Identify(ctx, credentials); err != nil {
+			cancel(err)
+			return
+		}
+		a.scheduleTokenCheck(ctx, credentials, cancel)
+	})
 }
 
 // checkAccess returns an error if a caller with a valid token does not meet an access level.
