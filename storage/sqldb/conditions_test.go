@@ -37,6 +37,8 @@ func TestExplainConditionKnowsEveryStatement(t *testing.T) {
 			require.Equal(t, condition == "counter shard missing", IsNegativeCounter(err))
 		}
 	}
+	other := &pgconn.PgError{Code: "22P02", Message: `invalid input syntax for type bigint: "cat"`}
+	require.Same(t, other, explainCondition(other))
 }
 
 func TestReportedIfDownDoesNotHideRefusedLogin(t *testing.T) {
