@@ -28,6 +28,7 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor # a control-plane machine does not count as a free place
           labelSelector: {matchLabels: {app.kubernetes.io/name: likewise}}
       containers:
         - name: likewise

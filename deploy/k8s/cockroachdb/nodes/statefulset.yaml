@@ -20,10 +20,12 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor # a control-plane machine does not count as a free place
           labelSelector: {matchLabels: {app.kubernetes.io/name: cockroachdb}}
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor # a control-plane machine does not count as a free place
           labelSelector: {matchLabels: {app.kubernetes.io/name: cockroachdb}}
       containers:
         - name: cockroachdb
