@@ -98,24 +98,28 @@ func runBackupGuide(t *testing.T, binDir string) {
 	require.NoError(t, n.set(t.Context(), like))
 	sh.run(t, `printf 'user_id,video_id\nbob,dog\nzoe,dog\n' | likewise import -`)
 	n.setVideoState(t, "dog", "delete")
-	storagetest.Exec(t, conn, "UPDATE videos SET updated_at = now() - INTERVAL '6 days'; CREATE TABLE posts AS SELECT 'cat' AS id")
+	storagetest.Exec(t, conn, `UPDATE videos SET updated_at = now() - INTERVAL '6 days';
+		CREATE TABLE posts AS SELECT 'cat' AS id; CREATE TABLE "videos old" (id TEXT PRIMARY KEY)`)
 	sh.run(t, backUp+"likewise user erase zoe >nodes.log")
 	n.setVideoState(t, "dog", "enable")
 	require.NoError(t, n.set(t.Context(), dislike))
 	requireRestoreRefusals(t, sh, admin)
 
 	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); CREATE USER app; GRANT SELECT ON video_counts TO app;
+		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
 		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 2)`)
-	require.Contains(t, sh.run(t, onSameServer), "a newer release had migrated")
+	require.Regexp(t, "(?s)does not know the index public.newer_index.*a newer release had migrated", sh.run(t, onSameServer))
 	requireRestored(n, admin)
 	sh.run(t, `likewise restore likewise.dump --yes --database-url "`+superuser+`"`)
 	require.Equal(t, 2, queryValue[int](t, admin, "SELECT count(*) FROM posts"))
 	require.Equal(t, "old_owner", queryValue[string](t, admin, "SELECT tableowner FROM pg_tables WHERE tablename = 'reactions'"))
 	require.True(t, queryValue[bool](t, admin, "SELECT has_table_privilege('app', 'video_counts', 'SELECT')"))
+	require.False(t, queryValue[bool](t, admin, "SELECT has_table_privilege('app', 'reactions', 'SELECT')"))
 
 	server = startPostgres(t, binDir)
 	admin = withUser(t, server.URL("likewise"), "likewise_owner")
-	sh.env = append(sh.env, "SERVER_URL="+server.URL(databaseName), "ADMIN_URL="+admin)
+	storagetest.Exec(t, storagetest.Conn(t, server.URL(databaseName)), "CREATE USER manager CREATEROLE CREATEDB PASSWORD 'manager'")
+	sh.env = append(sh.env, "SERVER_URL="+withUser(t, server.URL(databaseName), "manager"), "ADMIN_URL="+admin)
 	sh.run(t, onNewServer)
 	requireRestored(serve(admin), admin)
 

@@ -98,17 +98,25 @@ func (b ddlData) relations() (tables, indexes []string, _ error) {
 // selectEntries returns the lines of "pg_restore --list" that create or fill the named relations. A line looks like
 // "3412; 0 16390 TABLE DATA public videos owner". The line of a constraint names its table first.
 func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []string) (string, error) {
-	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(slices.Concat(tables, indexes), "|") + `) .*\n`)
+	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(slices.Concat(tables, indexes), "|") + `) (.*)\n`)
 	var entries strings.Builder
-	found, required := map[string]bool{}, []string{"reactions", "likewise_versions"}
+	found, owners, required := map[string]bool{}, map[string]string{}, []string{"reactions", "likewise_versions"}
 	for _, match := range pattern.FindAllStringSubmatch(contents, -1) {
-		if (match[1] == "INDEX") != slices.Contains(indexes, match[2]) {
+		kind, name, owner := match[1], match[2], match[3]
+		if (kind == "INDEX") != slices.Contains(indexes, name) {
 			continue // another application's object of the same name
 		}
+		if strings.HasSuffix(kind, "CONSTRAINT") {
+			_, owner, _ = strings.Cut(owner, " ")
+		}
+		// The list quotes no names, so a table "videos old" looks like "videos" with another owner. It sorts after "videos".
+		if owners[name] = cmp.Or(owners[name], owner); owner != owners[name] {
+			continue
+		}
 		entries.WriteString(match[0])
-		found[match[1]+" "+match[2]] = true
-		if match[1] == "TABLE" {
-			required = append(required, match[2])
+		found[kind+" "+name] = true
+		if kind == "TABLE" {
+			required = append(required, name)
 		}
 	}
 	for _, table := range required {

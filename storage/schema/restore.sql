@@ -13,6 +13,7 @@ DECLARE
          ORDER BY relname <> 'slots', relname); -- a write locks slots first
     old_owner NAME := (SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = ours[1]);
     dependents TEXT;
+    other_index REGCLASS;
     statement TEXT;
 BEGIN
     IF to_regnamespace('{{.Schema}}') IS NULL THEN
@@ -50,11 +51,15 @@ BEGIN
             USING HINT = 'Drop these objects, and create them again after the restore.';
     END IF;
 
+    FOR other_index IN SELECT oid FROM pg_class JOIN pg_index ON indexrelid = oid WHERE indrelid = ANY (ours) AND NOT indisprimary AND relname <> ALL (indexes) LOOP
+        RAISE WARNING 'this release does not know the index %, and drops it', other_index USING HINT = 'If you still need it, create it again.';
+    END LOOP;
+
     -- The current grants replace the grants of the backup, whose roles this server may lack.
     PERFORM set_config('likewise.grants', jsonb_agg(jsonb_build_array(c.oid::REGCLASS::TEXT,
                format('GRANT %s ON %s TO %s', a.privilege_type, c.oid::REGCLASS, CASE a.grantee WHEN 0 THEN 'public' ELSE a.grantee::REGROLE::TEXT END)
                || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END))::TEXT, true)
-       FROM pg_class AS c, aclexplode(c.relacl) AS a WHERE c.oid = ANY (ours);
+       FROM pg_class AS c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) AS a WHERE c.oid = ANY (ours);
 
     FOREACH statement IN ARRAY ARRAY(
         SELECT format('DROP %s %s', CASE relkind WHEN 'v' THEN 'VIEW' ELSE 'TABLE' END, oid::REGCLASS)
@@ -79,10 +84,18 @@ BEGIN
         RAISE 'the backup lacks %', missing USING HINT = 'Use a backup of the whole schema.';
     END IF;
     FOR statement IN
-        SELECT value ->> 1 FROM jsonb_array_elements(nullif(current_setting('likewise.grants', true), '')::JSONB) WHERE to_regclass(value ->> 0) IS NOT NULL
+        WITH grants AS (
+            SELECT to_regclass(value ->> 0) AS relation, value ->> 1 AS command
+              FROM jsonb_array_elements(nullif(current_setting('likewise.grants', true), '')::JSONB))
+        -- The new tables have the owner's default privileges, which an operator may have revoked from the old tables.
+        SELECT format('REVOKE ALL ON %s FROM %s', c.oid::REGCLASS, CASE a.grantee WHEN 0 THEN 'public' ELSE a.grantee::REGROLE::TEXT END)
+          FROM pg_class AS c, aclexplode(c.relacl) AS a WHERE c.oid IN (SELECT relation FROM grants) AND a.grantee <> c.relowner
+        UNION ALL
+        SELECT command FROM grants WHERE relation IS NOT NULL
         UNION ALL
         SELECT format('ANALYZE %s', oid::REGCLASS) FROM pg_class
          WHERE relnamespace = to_regnamespace('{{.Schema}}') AND relname = ANY (string_to_array('{{.Tables}}', ',')) AND relkind = 'r'
+         ORDER BY 1 DESC -- REVOKE before GRANT
     LOOP
         EXECUTE statement;
     END LOOP;

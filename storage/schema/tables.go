@@ -40,8 +40,8 @@ func (e *ForeignTableError) Error() string {
 
 // checkForeign returns a ForeignTableError if a CREATE TABLE statement names an existing table with other
 // columns: that table belongs to another application. Additional columns are accepted once Likewise is
-// installed (its table "topology" exists), because a later migration or the operator may have added them.
-// An existing view belongs to Likewise if it reads the counter shards.
+// installed ("topology" or "likewise_versions" exists), because a later migration or the operator may have added
+// them. An existing view belongs to Likewise if it reads the counter shards.
 func (t tableColumns) checkForeign(statement string) error {
 	if view := t.existingView(statement); view != "" && !strings.Contains(t[view][viewQuery], "counter_shards") {
 		return &ForeignTableError{Table: view, Difference: "it is not a view of counter_shards"}
@@ -62,7 +62,7 @@ func (t tableColumns) checkForeign(statement string) error {
 			return &ForeignTableError{Table: table, Difference: fmt.Sprintf("it has no column %s of type %s", column[1], column[2])}
 		}
 	}
-	if t["topology"] == nil && len(t[table]) > len(declared) {
+	if t["topology"] == nil && t["likewise_versions"] == nil && len(t[table]) > len(declared) {
 		return &ForeignTableError{Table: table, Difference: "it has additional columns"}
 	}
 	return nil
