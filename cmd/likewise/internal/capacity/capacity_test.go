@@ -15,10 +15,10 @@ func TestCapacity(t *testing.T) {
 	t.Parallel()
 	planningFigures := []string{
 		"500M a day, 46.3k a second at peak", "2G a day, 185k a second at peak", "9.26k changes a second at peak, in 256 counter shards",
-		"5 + 5 + 5, each with 4 cores", // (25,720 / 5,000 + 61,728 / 13,900) / 0.5 = 19.2 cores in each region
+		"7 + 7 + 7, each with 4 cores", // (25,720 / 4,200 + 61,728 / 8,900) / 0.5 = 26.1 cores in each region
 		"457 billion rows after 5 years", "89.1TB of data, 446TB with replication",
-		"about 403 ms", "about 4500 ms", // 80 + 2 × (1.3 + 2 × 80), and 4,200 + 300
-		"5k changes a second (on PostgreSQL", "13.9k count reads a second (on PostgreSQL",
+		"about 404 ms", "about 4500 ms", // 80 + 2 × (2.2 + 2 × 80), and 4,200 + 300
+		"4.2k changes a second (on PostgreSQL", "8.9k count reads a second (on PostgreSQL",
 		"Database cores   unknown", "Nothing was measured on CockroachDB",
 	}
 	for args, want := range map[string][]string{
@@ -28,14 +28,14 @@ func TestCapacity(t *testing.T) {
 		"--changes-per-day 500000000": planningFigures,
 		"--json":                      {`46296.29`, `185185.18`, `9259.25`, `456562500000`},
 
-		"--survive zone":                                   {"about 91 ms", "446TB"}, // 80 + 2 × (1.3 + 2 × 2)
+		"--survive zone":                                   {"about 92 ms", "446TB"}, // 80 + 2 × (2.2 + 2 × 2)
 		"--survive zone --region-count 4":                  {"535TB"},
 		"--region-count 2":                                 {"--survive zone", "356TB"},
 		"--changes-per-day 10G":                            {"Raise serve's --commit-batch"},
-		"--db postgres":                                    {"7 + 4 + 4", "4 for writes", "155TB of data, 464TB", "about 85 ms", "about 740 ms", "exceed the 35TB"},
-		"--changes-per-core 2.5k --db-changes-per-core 1k": {"8 + 8 + 8", "93 for writes", "2.5k changes a second (your flag)"},
+		"--db postgres":                                    {"9 + 6 + 6", "9 for writes", "155TB of data, 464TB", "about 89 ms", "about 740 ms", "exceed the 35TB"},
+		"--changes-per-core 2.5k --db-changes-per-core 1k": {"9 + 9 + 9", "93 for writes", "2.5k changes a second (your flag)"},
 		"--db postgres --region-count 1 --changes-per-day 20k --reads-per-day 1M": {
-			"in 1 counter shard\n", "2, each with 4 cores", "6.19GB of data, 6.19GB", "about 5 ms", "about 300 ms",
+			"in 1 counter shard\n", "2, each with 4 cores", "6.19GB of data, 6.19GB", "about 9 ms", "about 300 ms",
 		},
 
 		"--changes-per-day 500m":            {"error: --changes-per-day: want a number"},

@@ -29,9 +29,9 @@ type Command struct {
 	Survive     *string       `enum:"zone,region" placeholder:"GOAL" help:"Let CockroachDB survive the loss of a zone or of a region. Default: region with three or more regions, else zone."`
 	NodeCores   int           `default:"4" placeholder:"N" help:"Give each Likewise node this many CPU cores."`
 
-	ChangesPerCore   quantity  `default:"5k" placeholder:"N" help:"Assume that one core of a node serves this many changes a second. BENCHMARKS.md has the measurement."`
-	ReadsPerCore     quantity  `default:"13.9k" placeholder:"N" help:"Assume that one core of a node serves this many count reads a second. BENCHMARKS.md has the measurement."`
-	DBChangesPerCore *quantity `name:"db-changes-per-core" placeholder:"N" help:"Assume that one core of the database commits this many changes a second. Default: 27.5k on PostgreSQL, from BENCHMARKS.md; unknown on CockroachDB."`
+	ChangesPerCore   quantity  `default:"4.2k" placeholder:"N" help:"Assume that one core of a node serves this many changes a second. BENCHMARKS.md has the measurement."`
+	ReadsPerCore     quantity  `default:"8.9k" placeholder:"N" help:"Assume that one core of a node serves this many count reads a second. BENCHMARKS.md has the measurement."`
+	DBChangesPerCore *quantity `name:"db-changes-per-core" placeholder:"N" help:"Assume that one core of the database commits this many changes a second. Default: 10.5k on PostgreSQL, from BENCHMARKS.md; unknown on CockroachDB."`
 
 	JSON bool `name:"json" help:"Print the estimate as JSON."`
 }

@@ -10,9 +10,9 @@ import (
 
 // Measurements on PostgreSQL, from BENCHMARKS.md. The flags can replace the three rates.
 const (
-	measuredChangesPerCore   = 5_000  // 200 µs of a node's CPU time for a SetReaction
-	measuredReadsPerCore     = 13_900 // 72 µs of a node's CPU time for a GetCounts
-	measuredDBChangesPerCore = 27_500 // the commit path alone: 55,100 changes a second on two cores
+	measuredChangesPerCore   = 4_200  // 239 µs of a node's CPU time for a SetReaction over REST
+	measuredReadsPerCore     = 8_900  // 112 µs of a node's CPU time for a GetCounts over REST
+	measuredDBChangesPerCore = 10_500 // the commit path alone: 21,100 changes a second on two cores
 )
 
 // Assumptions. The report lists them for the operator.
@@ -22,7 +22,7 @@ const (
 	newReactionShare = 0.5 // of all changes; the other changes switch or undo a reaction
 	changeLogDays    = 7   // serve's default --changes-retention
 
-	transactionTime = 1300 * time.Microsecond // one write transaction, without its quorum
+	transactionTime = 2200 * time.Microsecond // one write transaction, without its quorum
 	zoneQuorum      = 2 * time.Millisecond
 	cacheRefresh    = 300 * time.Millisecond // serve's default --counts-refresh
 )
