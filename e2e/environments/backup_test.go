@@ -105,6 +105,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 	require.NoError(t, n.set(t.Context(), dislike))
 	requireRestoreRefusals(t, sh, admin)
 
+	// After the backup, the site changes its data and rights, an operator drops a table, and a newer release migrates.
 	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); CREATE USER app; GRANT SELECT ON video_counts TO app;
 		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
 		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 2)`)

@@ -109,8 +109,10 @@ func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []s
 		if strings.HasSuffix(kind, "CONSTRAINT") {
 			_, owner, _ = strings.Cut(owner, " ")
 		}
-		// The list quotes no names, so a table "videos old" looks like "videos" with another owner. It sorts after "videos".
-		if owners[name] = cmp.Or(owners[name], owner); owner != owners[name] {
+		// pg_restore does not quote names, so the table "videos old" looks like the table "videos" with the owner "old ...".
+		// The list is sorted, so the first line with a name has the real owner.
+		owners[name] = cmp.Or(owners[name], owner)
+		if owner != owners[name] {
 			continue
 		}
 		entries.WriteString(match[0])

@@ -13,7 +13,7 @@ DECLARE
          ORDER BY relname <> 'slots', relname); -- a write locks slots first
     old_owner NAME := (SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = ours[1]);
     dependents TEXT;
-    other_index REGCLASS;
+    unknown_index REGCLASS;
     statement TEXT;
 BEGIN
     IF to_regnamespace('{{.Schema}}') IS NULL THEN
@@ -51,11 +51,16 @@ BEGIN
             USING HINT = 'Drop these objects, and create them again after the restore.';
     END IF;
 
-    FOR other_index IN SELECT oid FROM pg_class JOIN pg_index ON indexrelid = oid WHERE indrelid = ANY (ours) AND NOT indisprimary AND relname <> ALL (indexes) LOOP
-        RAISE WARNING 'this release does not know the index %, and drops it', other_index USING HINT = 'If you still need it, create it again.';
+    -- The check above accepts the index of a constraint, and every index after a newer release's migration.
+    FOR unknown_index IN
+        SELECT oid FROM pg_class JOIN pg_index ON indexrelid = oid
+         WHERE indrelid = ANY (ours) AND NOT indisprimary AND relname <> ALL (indexes)
+    LOOP
+        RAISE WARNING 'this release does not know the index %, and drops it', unknown_index USING HINT = 'If you still need it, create it again.';
     END LOOP;
 
     -- The current grants replace the grants of the backup, whose roles this server may lack.
+    -- acldefault lists a table without grants too, so that the end of the script revokes its default privileges.
     PERFORM set_config('likewise.grants', jsonb_agg(jsonb_build_array(c.oid::REGCLASS::TEXT,
                format('GRANT %s ON %s TO %s', a.privilege_type, c.oid::REGCLASS, CASE a.grantee WHEN 0 THEN 'public' ELSE a.grantee::REGROLE::TEXT END)
                || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END))::TEXT, true)
