@@ -80,7 +80,7 @@ func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 				}
 				return 50
 			}
-			require.Equal(t, 5, passed("a#", "2001:db8::#", ""), "one /64")
+			require.Equal(t, 5, passed("a#", "2001:db8:0:#::1", ""), "one /48")
 			require.Equal(t, 50, passed("b#", "192.0.2.#", ""), "different addresses")
 			require.Equal(t, limit == "calls", passed("a0", "2001:db8::1", "") < 50, "a cached id")
 			require.Less(t, passed("c#", "2001:db8::1", "Bearer forged"), 50)

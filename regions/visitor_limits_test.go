@@ -26,7 +26,7 @@ func (s videoQuotaStore) Set(ctx context.Context, set storage.Set) (storage.Resu
 	return result, err
 }
 
-// R54, R61: one person collects 20 visitor tokens, and writes with all of them from one IPv6 /64.
+// R54, R61: one person collects 20 visitor tokens, and writes with all of them from one IPv6 /48.
 func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
 		for i := range 20 {
 			require.Equal(t, i < 3, passes(newVisitor(), fmt.Sprint("2001:db8::", i)), "visitor %d", i)
 		}
-		require.True(t, passes(newVisitor(), "2001:db8:0:1::1"), "another /64")
+		require.True(t, passes(newVisitor(), "2001:db8:1::1"), "another /48")
 		require.True(t, passes(mint(t, "ann"), "2001:db8::1"), "a user with an account")
 	})
 }

@@ -26,16 +26,16 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		})
 		var token string
 		for i := range 30 {
-			token, _ = n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
+			token, _ = n.rest(t, from(fmt.Sprintf("2001:db8:0:%d::1", i))).Body["token"].(string)
 			reply, err := clientOf(t, n.PublicAddr(), token).SetReaction(t.Context(), like("cat"))
 			require.NoError(t, err)
 			require.True(t, reply.GetChanged(), "each visitor is a new user")
 		}
-		refused := n.rest(t, from("192.0.2.99"))
+		refused := n.rest(t, from("2001:db8::99"))
 		require.Equal(t, http.StatusTooManyRequests, refused.Status)
 		require.Contains(t, []string{"120", "121"}, refused.Header.Get("Retry-After"), "30 new visitors an hour")
 
-		renewal := from("192.0.2.99")
+		renewal := from("2001:db8::99")
 		renewal.Header["Authorization"] = "Bearer " + token
 		renewed, _ := n.rest(t, renewal).Body["token"].(string)
 		reply, err := clientOf(t, n.PublicAddr(), renewed).SetReaction(t.Context(), like("cat"))

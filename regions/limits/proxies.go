@@ -40,12 +40,11 @@ func (p Proxies) OrDirect() Proxies {
 	return p
 }
 
-// Client returns the client's IP address masked to a network, such as "192.0.2.0/24", or "" if p is nil. bits4 and
-// bits6 are the network's prefix lengths for IPv4 and IPv6.
+// Client returns the [Network] of a request's client, such as "192.0.2.1/32", or "" if p is nil.
 //
 // If remoteAddr is a trusted proxy, the client's address is the rightmost entry of X-Forwarded-For that is not a
 // trusted proxy. Entries further left are ignored, because the client can forge them.
-func (p Proxies) Client(remoteAddr string, header http.Header, bits4, bits6 int) string {
+func (p Proxies) Client(remoteAddr string, header http.Header) string {
 	if p == nil {
 		return ""
 	}
@@ -57,10 +56,17 @@ func (p Proxies) Client(remoteAddr string, header http.Header, bits4, bits6 int)
 		}
 		addr = sender
 	}
+	return Network(addr).String()
+}
+
+// Network returns the network that every limit treats as one client: an IPv4 address, or the /48 of an IPv6 address.
+// A provider gives one customer up to a /48, so a longer prefix would let that customer act as many clients.
+func Network(addr netip.Addr) netip.Prefix {
+	addr = addr.Unmap()
 	if addr.Is4() {
-		return netip.PrefixFrom(addr, bits4).Masked().String()
+		return netip.PrefixFrom(addr, 32)
 	}
-	return netip.PrefixFrom(addr, bits6).Masked().String()
+	return netip.PrefixFrom(addr, 48).Masked()
 }
 
 // parseAddr reads an address with or without a port.

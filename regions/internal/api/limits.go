@@ -18,13 +18,6 @@ import (
 	"likewise/storage"
 )
 
-// The rate limits identify an anonymous client by a prefix of its IP address. These constants are the prefix lengths in
-// bits: one IPv4 address is one client, and one IPv6 /64 network is one client.
-const (
-	clientBitsIPv4 = 32
-	clientBitsIPv6 = 64
-)
-
 // LimitCalls returns the Interceptor that applies each client's rate limits to reads and to EraseMe. Opening a stream
 // counts as one read. Writes have their own limits: see limits.Limiter.Receive.
 func LimitCalls(cfg Config) rpc.Interceptor {
@@ -133,7 +126,7 @@ func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string
 	if caller.User != "" && !caller.IsVisitor() {
 		return userClient(caller.User)
 	}
-	return proxies.Client(call.RemoteAddr, call.Header, clientBitsIPv4, clientBitsIPv6)
+	return proxies.Client(call.RemoteAddr, call.Header)
 }
 
 // visitorAddress returns the network address of the caller in ctx if the caller is a visitor, or else "". If the
