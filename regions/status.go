@@ -64,7 +64,11 @@ func (s *Server) readStatus(ctx context.Context) status.Report {
 }
 
 func (s *Server) ownHealth() *status.Health {
-	health := &status.Health{Outage: s.deps.Outage().Seconds(), CallsFailing: s.observer.Failing().Seconds(), KeysMissing: s.auth.KeysMissing()}
+	health := &status.Health{Outage: s.deps.Outage().Seconds(), CallsFailing: s.observer.Failing().Seconds()}
+	if err := s.auth.KeyLoadError(); err != nil {
+		health.KeysError = err.Error()
+	}
+
 	if s.deps.Gatherer != nil {
 		families, _ := s.deps.Gatherer.Gather() // after an error, it still returns the other metrics
 		health.ReadMetrics(families)

@@ -76,7 +76,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 }
 
 // Identify verifies the bearer token in header and returns the token's Caller. It does not check permissions. A missing
-// or invalid token gives an *UnauthenticatedError. A token that needs keys that the node has not yet loaded gives
+// or invalid token gives an *UnauthenticatedError. A token that needs keys that the node cannot load gives
 // ErrKeysUnavailable.
 //
 // If the token names an unknown key, Identify waits up to fetchTimeout for a reload of the

@@ -21,9 +21,9 @@ type PermissionDeniedError struct{ Message string }
 
 func (e *PermissionDeniedError) Error() string { return e.Message }
 
-// ErrKeysUnavailable means that a token may be valid, but the node has not yet loaded the keys that could verify it.
+// ErrKeysUnavailable means that a token may be valid, but the node cannot load the keys that could verify it.
 // Its text is safe to send to the client.
-var ErrKeysUnavailable = errors.New("this node has no keys from the login service yet, nothing was changed; retry later with the same token")
+var ErrKeysUnavailable = errors.New("this node cannot load the login service's keys, nothing was changed; retry with the same token")
 
 // KeysError reports that Config.JWKSFile could not be loaded at startup.
 type KeysError struct {

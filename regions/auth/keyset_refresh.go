@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,7 @@ type keySource struct {
 	log      *zap.Logger
 	keys     []publicKey // guarded by ring.mu
 	loaded   bool        // keys has been set; guarded by ring.mu
+	lastErr  error       // of the last load; written inside flight, with ring.mu held
 	// [rescheduled] carries each new value of nextLoad to keySource.run, which then resets its timer. Without it, run
 	// would not learn of the loads that requests start.
 	rescheduled chan time.Time
@@ -67,8 +69,7 @@ type keySource struct {
 	flight   singleflight.Group
 	lastLoad time.Time // start of the last load
 	nextLoad time.Time // when the next periodic load is due
-	lastErr  error
-	document []byte // the last valid key set; nil before the first
+	document []byte    // the last valid key set; nil before the first
 }
 
 func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring {
@@ -122,8 +123,21 @@ func (a *Authenticator) LoadKeys(ctx context.Context) error {
 	return nil
 }
 
-// KeysMissing reports whether a configured key set has never been loaded.
-func (a *Authenticator) KeysMissing() bool { return a.keys.current.Load().incomplete }
+// KeyLoadError returns the error of a key set's last load, or nil if the last load of every key set succeeded.
+// The error's text holds no secret.
+func (a *Authenticator) KeyLoadError() error { return a.keys.loadError() }
+
+func (r *keyring) loadError() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, source := range r.sources {
+		if source.lastErr != nil {
+			return source.lastErr
+		}
+	}
+	return nil
+}
 
 // Run reloads the key sets periodically until ctx ends. It then cancels the loads in flight and
 // waits for them. After Run has returned, the Authenticator keeps its last keys. Call Run once.
@@ -139,39 +153,54 @@ func (a *Authenticator) Run(ctx context.Context) {
 
 // verify checks a token's signature, and returns the key set that verified it. If the token's key
 // is unknown, the issuer may have added the key recently. verify then reloads the keys and tries again.
+//
+// While loads fail, the node cannot tell a new key from a forged key, so verify returns ErrKeysUnavailable.
+// It does not wait for a reload then: Run retries in the background.
 func (r *keyring) verify(ctx context.Context, method jwt.SigningMethod, token signedToken) (*keySet, error) {
-	before := r.current.Load()
-	switch err := before.verify(method, token); {
-	case err != nil && before.incomplete:
-		return nil, ErrKeysUnavailable // without a reload: the request would wait for an issuer that is down
+	keys := r.current.Load()
+	err := keys.verify(method, token)
+	switch {
+	case err != nil && keys.incomplete:
+		return nil, ErrKeysUnavailable
 	case !errors.Is(err, errUnknownKey):
-		return before, err
+		return keys, err
+	case r.loadError() != nil:
+		return nil, ErrKeysUnavailable
 	}
-	if err := r.reload(ctx); err != nil {
-		return nil, err
+
+	reloadErr := r.reload(ctx)
+
+	// One source may have delivered the key although another source failed.
+	if reloaded := r.current.Load(); reloaded != keys {
+		keys = reloaded
+		err = keys.verify(method, token)
 	}
-	after := r.current.Load()
-	if after == before {
-		return nil, errUnknownKey
+	if err != nil {
+		return nil, cmp.Or(reloadErr, err)
 	}
-	return after, after.verify(method, token)
+	return keys, nil
 }
 
-// reload refreshes all sources concurrently, and waits up to fetchTimeout for them. It fails only if ctx ends first.
+// reload refreshes all sources concurrently. It returns ErrKeysUnavailable if a load fails or exceeds fetchTimeout.
 func (r *keyring) reload(ctx context.Context) error {
 	var loads []<-chan singleflight.Result
 	for _, s := range r.sources {
 		loads = append(loads, s.refresh())
 	}
+
 	timeout := time.After(fetchTimeout)
 	for _, load := range loads {
 		select {
 		case <-load:
 		case <-timeout:
-			return nil // a faster source may have delivered the key
+			return ErrKeysUnavailable
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the issuer's keys: %w", ctx.Err())
 		}
+	}
+
+	if r.loadError() != nil {
+		return ErrKeysUnavailable
 	}
 	return nil
 }
@@ -235,7 +264,12 @@ func (s *keySource) load(ctx context.Context) {
 		outcome, delay = "error", s.cooldown*5/4 // longer than the cooldown even with jitter
 	}
 	s.ring.loads.WithLabelValues(s.kind, outcome).Inc()
-	s.lastErr, s.nextLoad = err, time.Now().Add(max(jitter(delay), s.cooldown))
+
+	s.ring.mu.Lock()
+	s.lastErr = err
+	s.ring.mu.Unlock()
+
+	s.nextLoad = time.Now().Add(max(jitter(delay), s.cooldown))
 	select {
 	case <-s.rescheduled: // drop an outdated time
 	default:

@@ -55,12 +55,15 @@ func TestKeyRefreshRetriesInBackgroundAfterFetchForUnknownKeyFails(t *testing.T)
 		a := run(t, issuer.connect(t, Config{}))
 		sleep(defaultCooldown)
 		issuer.respond(withStatus(http.StatusInternalServerError))
-		requireRejected(t, errUnknownKey, a, keys.ec.issue(t, "new"))
+		requireRejected(t, ErrKeysUnavailable, a, keys.ec.issue(t, "new"))
+		require.ErrorContains(t, a.KeyLoadError(), "status 500")
 
 		issuer.publish(t, keys.ec.jwk(t, "new"))
 		issuer.takeFetches()
 		sleep(2 * defaultCooldown)
 		require.Len(t, issuer.takeFetches(), 1, "the node must fetch the keys again without another request")
+		require.NoError(t, a.KeyLoadError())
+		requireRejected(t, errUnknownKey, a, keys.ec.issue(t, "forged"))
 	})
 }
 
@@ -98,7 +101,7 @@ func TestKeyRefreshKeepsTimeBetweenFetchesWithinBounds(t *testing.T) {
 		"interval equal to cooldown":   {refresh: defaultCooldown, shortest: defaultCooldown, longest: 11 * time.Second},
 		"failing issuer":               {failing: true, shortest: 11 * time.Second, longest: 14 * time.Second},
 		"unknown keys":                 {unknown: true, shortest: defaultCooldown, longest: 11 * time.Second},
-		"unknown keys, failing issuer": {unknown: true, failing: true, shortest: defaultCooldown, longest: 11 * time.Second},
+		"unknown keys, failing issuer": {unknown: true, failing: true, shortest: 11 * time.Second, longest: 14 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +118,7 @@ func TestKeyRefreshKeepsTimeBetweenFetchesWithinBounds(t *testing.T) {
 					sleep(time.Second)
 					require.True(t, a.accepts(t, known))
 					if c.unknown {
-						requireRejected(t, errUnknownKey, a, unknown)
+						require.False(t, a.accepts(t, unknown))
 					}
 				}
 				fetches := issuer.takeFetches()
@@ -182,7 +185,7 @@ func TestKeyRefreshStopsWhenRunIsCanceled(t *testing.T) {
 		wg.Wait()
 		require.Zero(t, time.Since(start), "Run cancels the fetch in flight")
 		sleep(maxRefreshDelay)
-		requireRejected(t, errUnknownKey, a, unknown)
+		requireRejected(t, ErrKeysUnavailable, a, unknown)
 		require.True(t, a.accepts(t, key.issue(t, "k")))
 		require.Empty(t, issuer.takeFetches())
 	})
@@ -231,11 +234,11 @@ func TestKeyFetchWithBadResponseIsRetriedAndKeepsOldKeys(t *testing.T) {
 				require.True(t, a.accepts(t, keys.ec.issue(t, "k")))
 				issuer.respond(c.respond)
 				for range 3 {
-					sleep(defaultCooldown)
-					requireRejected(t, errUnknownKey, a, keys.otherEC.issue(t, "new"))
+					sleep(2 * defaultCooldown)
+					requireRejected(t, ErrKeysUnavailable, a, keys.otherEC.issue(t, "new"))
 					synctest.Wait()
 				}
-				require.Len(t, issuer.takeFetches(), 4)
+				require.GreaterOrEqual(t, len(issuer.takeFetches()), 4)
 				require.True(t, a.accepts(t, keys.ec.issue(t, "k")))
 				warnings := issuer.logs.FilterMessageSnippet("the previous keys stay in use").All()
 				require.Len(t, warnings, 1)

@@ -120,8 +120,8 @@ func (r *Report) checkHealth(nodes []Node) {
 	r.addForNodes(nodes, `Search the node's log for "call failed".`, func(h Health) string {
 		return when(h.CallsFailing > maxOutage && h.Outage <= maxOutage, "calls keep failing") // an outage is its own problem
 	})
-	r.addForNodes(nodes, "Check --jwks-url and the issuer. Calls with its tokens fail.", func(h Health) string {
-		return when(h.KeysMissing, "the token issuer's keys are not loaded")
+	r.addForNodes(nodes, "Check --jwks-url or --jwks-file. Tokens with a new key get 503.", func(h Health) string {
+		return when(h.KeysError != "", "cannot load the token issuer's keys: "+h.KeysError)
 	})
 	r.addForNodes(nodes, "Run SELECT pg_wal_replay_resume() on the standby.", func(h Health) string {
 		return when(h.Follower == "paused", "the standby's replay is paused")

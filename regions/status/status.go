@@ -78,8 +78,8 @@ type Health struct {
 	Follower     string   `json:"follower,omitempty"`
 	FollowerLag  *float64 `json:"follower_lag_seconds,omitempty"`
 	RetentionLag float64  `json:"retention_lag_seconds"`
-	// KeysMissing is true while the node has not loaded the keys of --jwks-url.
-	KeysMissing bool `json:"keys_missing"`
+	// KeysError says why the last load of --jwks-url or --jwks-file failed. It is empty after a successful load.
+	KeysError string `json:"keys_error,omitempty"`
 	// CertificateDays is the time until the node's first certificate expires. It is nil without certificates.
 	CertificateDays *float64 `json:"certificate_days_left,omitempty"`
 	// SeedsMissing counts the addresses in --join that have no live node.
