@@ -301,9 +301,11 @@ func (db bigDatabase) countAsynchronously() {
 }
 
 func (db bigDatabase) deleteOldRows() {
+	storagetest.Exec(db, db.conn, "UPDATE counter_shards SET likes = 0, updated_at = '2000-01-01' WHERE video_id LIKE 'video-%1'")
 	slots := func() []storage.Slot { return []storage.Slot{0, 200} }
 	db.runUntil(retention.New(db.store.DB, retention.Config{Changes: time.Hour, Tombstones: time.Hour, Rate: 50_000, Slots: slots, Log: zap.NewNop()}).Run,
-		"retention_delete_changes", "retention_delete_tombstones", "retention_delete_idempotency")
+		"retention_delete_changes", "retention_delete_tombstones", "retention_delete_idempotency",
+		"retention_delete_shards", "retention_read_position", "retention_save_position")
 	db.ok(db.store.SetVideoState(db.Context(), "hot", storage.VideoDeleted))
 	db.runUntil(retention.VideoCleanup{Store: db.store, Slots: slots, Log: zap.NewNop()}.Run, "cleanup_list_reactions")
 }

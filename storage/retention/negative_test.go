@@ -19,3 +19,8 @@ func TestNegativeIgnoringTheProjectorLosesChanges(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, sweepBacklog(t, 1), "lacks rows")
 }
+
+func TestNegativeWithoutRecheckShardDeletionLosesALike(t *testing.T) {
+	t.Parallel()
+	require.Positive(t, driftAfterLateDeletion(t, "c.likes = 0 AND"))
+}

@@ -1,5 +1,5 @@
-// Package retention deletes data that has expired. A [Sweeper] deletes old changes, old tombstones and
-// expired idempotency records. [VideoCleanup] removes the reactions of videos that were deleted long ago.
+// Package retention deletes data that has expired. A [Sweeper] deletes old changes, old tombstones, expired
+// idempotency records and empty counter shards. [VideoCleanup] removes the reactions of videos that were deleted long ago.
 package retention
 
 import (
@@ -23,7 +23,7 @@ import (
 // Config configures a Sweeper.
 type Config struct {
 	// Changes and Tombstones are the ages at which change log entries and tombstones (reactions set to
-	// NONE) are deleted.
+	// NONE) are deleted. Tombstones is also the time for which an empty counter shard stays.
 	Changes, Tombstones time.Duration
 	// Idempotency is the lifetime of new idempotency records. It is only used to report their age in
 	// metrics: a record is deleted at the expiry time that is stored in it.
@@ -158,6 +158,11 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 		}
 		failed = cmp.Or(failed, err)
 	}
+
+	if mayDelete && slices.Contains(s.cfg.Slots(), 0) { // one node scans the counter shards of all slots
+		failed = cmp.Or(failed, s.sweepShards(ctx))
+	}
+
 	if idle {
 		return false, sqldb.ReportedIfDown(failed)
 	}
@@ -173,11 +178,16 @@ func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (l
 			if err != nil { // one locked slot must not stop the others
 				failed = fmt.Errorf("%s of slot %d: %w", t.name, oldest.Slot, err)
 			}
-			storage.Sleep(ctx, max(minPause, time.Duration(n)*time.Second/time.Duration(s.cfg.Rate)))
+			s.pause(ctx, n)
 			return n < t.batch
 		})
 	}
 	return slots, failed
+}
+
+// pause waits after a batch, so that the deletions stay within Config.Rate.
+func (s *Sweeper) pause(ctx context.Context, deleted int64) {
+	storage.Sleep(ctx, max(minPause, time.Duration(deleted)*time.Second/time.Duration(s.cfg.Rate)))
 }
 
 // checkConnection reports whether the database role may delete rows. It logs missing privileges once,

@@ -277,7 +277,7 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	require.Equal(t, 1, logs.FilterMessageSnippet("--sweep-url").Len())
 	require.Positive(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
 	storagetest.Exec(t, db.conn, "GRANT "+schema.RolePrefix(db.conn.Config().Database, db.store.SQL.Traits.Schema)+sqldb.SweepRole+" TO "+name)
-	db.sweep(t)
+	require.Zero(t, db.shardsAfterSweep(t))
 	require.Zero(t, db.count(t))
 }
 

@@ -126,6 +126,7 @@ func (d *Traits) Grants(role string) []Grant {
 		return []Grant{
 			{Rights: "SELECT, DELETE", Tables: []string{"reactions", "idempotency", "changes"}},
 			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
+			{Rights: "SELECT, UPDATE, DELETE", Tables: []string{"counter_shards"}},
 			{Rights: "SELECT, INSERT, UPDATE", Tables: []string{"cursors"}},
 		}
 	case SiteRole:

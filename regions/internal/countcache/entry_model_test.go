@@ -145,7 +145,7 @@ func (m *entryModel) commit(slot storage.Slot, duration int64) {
 	m.recordCommit()
 }
 
-// deleteShard deletes a shard, as the purge of a video does.
+// deleteShard deletes a shard, as the sweeper does.
 func (m *entryModel) deleteShard(slot storage.Slot) {
 	m.now += 2
 	if deleted, ok := m.shards[slot]; ok {

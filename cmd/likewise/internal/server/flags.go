@@ -92,7 +92,7 @@ type Serve struct {
 	ReconcileRate       int           `default:"20" zero:"" max:"10000" placeholder:"N" group:"Background jobs:" help:"Check and repair the counts of this many videos a second; 2,500 reactions count as one more video. 0 turns it off."`
 	SweepRate           int           `default:"50000" zero:"" max:"2147483647" placeholder:"N" group:"Background jobs:" help:"Delete at most this many expired rows a second. 0 turns it off."`
 	ChangesRetention    time.Duration `default:"168h" placeholder:"DURATION" group:"Background jobs:" help:"Keep changes in the change log for this time, at least --max-deadline plus 10s."`
-	TombstoneLifetime   time.Duration `default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep an undone reaction's version for this time. Keep it above --counts-max-stale and clients' retry time."`
+	TombstoneLifetime   time.Duration `default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep an undone reaction's version, and a count of zero, for this time. Keep it above --counts-max-stale and clients' retry time."`
 	IdempotencyLifetime time.Duration `default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep the result of a write with an idempotency key for this time."`
 	DeletedRetention    time.Duration `default:"168h" zero:"" placeholder:"DURATION" group:"Background jobs:" help:"Remove a deleted video's reactions after this time. 0 turns it off."`
 }

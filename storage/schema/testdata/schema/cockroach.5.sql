@@ -396,6 +396,9 @@ GRANT SELECT, DELETE ON TABLE public.reactions, public.idempotency, public.chang
 GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;
 
 -- A node's deletions.
+GRANT SELECT, UPDATE, DELETE ON TABLE public.counter_shards TO likewise_sweep;
+
+-- A node's deletions.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.cursors TO likewise_sweep;
 
 -- A node's deletions: a limit for every session.

@@ -1,0 +1,112 @@
+package retention
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/reconcile"
+	"likewise/storage/storagetest"
+)
+
+const countShards = "SELECT count(*) FROM counter_shards"
+
+// shardsAfterSweep sweeps the database, and returns the number of counter shards that are left.
+func (db database) shardsAfterSweep(t *testing.T) int {
+	t.Helper()
+	db.sweep(t)
+	return int(storagetest.Number(t, db.conn, countShards))
+}
+
+// withExpiredShard returns a database with one counter shard, which has expired. Ann's tombstone has not
+// expired, and refers to that shard.
+func withExpiredShard(t *testing.T) database {
+	t.Helper()
+	db := newDatabase(t, time.Hour)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	storagetest.Exec(t, db.conn, "UPDATE counter_shards SET updated_at = '2000-01-01'")
+	return db
+}
+
+// R28
+func TestShardScanIsBoundedAndResumes(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, time.Hour)
+	storagetest.Exec(t, db.conn, `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		SELECT 'cat-' || v, s, s % 2, 1 - s % 2, 1, '2000-01-01'::TIMESTAMPTZ
+		  FROM generate_series(1, 70) AS videos (v), generate_series(1, 150) AS slots (s)
+		UNION ALL VALUES ('a-young', 0, 0, 0, 1, now()), ('z-expired', 0, 0, 0, 1, '2000-01-01')`)
+	require.Equal(t, 10_502, db.shardsAfterSweep(t), "the first pass ends before z-expired")
+
+	db.Sweeper = newSweeper(db.writer, atOnce)
+	require.Equal(t, 10_501, db.shardsAfterSweep(t), "another sweeper continues the scan, and deletes z-expired")
+	require.Equal(t, 10_500, db.shardsAfterSweep(t), "the next scan deletes a-young")
+	require.Zero(t, storagetest.Number(t, db.conn, countShards+" WHERE likes + dislikes = 0"))
+}
+
+// R28
+func TestShardIsRecreatedByReturnFromTombstone(t *testing.T) {
+	t.Parallel()
+	db := withExpiredShard(t)
+	cachedRev := storagetest.Number(t, db.conn, "SELECT rev FROM counter_shards")
+	require.Zero(t, db.shardsAfterSweep(t))
+
+	like := storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+	require.Greater(t, like.Shard.Rev, cachedRev, "a stale cache accepts only a higher revision")
+	storagetest.Audit(t, db.url)
+}
+
+// R28, R32
+func TestShardIsRecreatedByLaggingProjector(t *testing.T) {
+	t.Parallel()
+	db := withExpiredShard(t)
+	storagetest.CountAsynchronously(t, db.writer)
+	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.writer, "cat", "ann", storage.Dislike)
+	require.Zero(t, db.shardsAfterSweep(t))
+
+	storagetest.RunJob(t, projection.New(db.store, storage.AllSlots, db.cfg.Log, nil).Run)
+	require.Zero(t, storagetest.Drift(t, db.conn))
+}
+
+// R28
+func TestShardIsRecreatedByRepair(t *testing.T) {
+	t.Parallel()
+	db := withExpiredShard(t)
+	storagetest.Exec(t, db.conn, "UPDATE reactions SET reaction = 1") // the shard's zero is now wrong
+	require.Zero(t, db.shardsAfterSweep(t))
+
+	_, err := reconcile.Reconciler{Store: db.store}.Reconcile(t.Context(), "cat")
+	require.NoError(t, err)
+	require.Zero(t, storagetest.Drift(t, db.conn))
+}
+
+// R28: a sweeper that waited for the write would fail with a lock timeout.
+func TestShardIsSkippedWhileWriteLocksIt(t *testing.T) {
+	t.Parallel()
+	db := withExpiredShard(t)
+	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM counter_shards FOR UPDATE")
+	require.Equal(t, 1, db.shardsAfterSweep(t))
+}
+
+// driftAfterLateDeletion sends the deletion of a shard that a like has changed since the scan. It first
+// removes a condition from the statement. It returns the number of wrong shards.
+func driftAfterLateDeletion(t *testing.T, condition string) int64 {
+	t.Helper()
+	db := withExpiredShard(t)
+	like := storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+
+	sql := strings.Replace(db.store.SQL.Text("retention_delete_shards"), condition, "", 1)
+	storagetest.Exec(t, db.conn, sql, []string{"cat"}, []storage.Slot{like.Shard.Slot}, 0.0)
+	return storagetest.Drift(t, db.conn)
+}
+
+// R28
+func TestShardStaysIfWrittenAfterScan(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, driftAfterLateDeletion(t, ""))
+}
