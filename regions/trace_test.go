@@ -33,7 +33,7 @@ func TestTraceparentNeedsTokenOfAnAccount(t *testing.T) {
 				Header: map[string]string{"Traceparent": traceparent, "Authorization": authorization},
 			})
 		}
-		visitor, err := n.auth.IssueVisitorToken()
+		visitor, err := n.auth.IssueVisitorToken("")
 		require.NoError(t, err)
 		for _, authorization := range []string{"", "Bearer forged", "Bearer " + visitor} {
 			read(authorization)

@@ -36,7 +36,7 @@ func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
 			deps.Store = videoQuotaStore{deps.Store}
 		})
 		newVisitor := func() string {
-			token, err := n.auth.IssueVisitorToken()
+			token, err := n.auth.IssueVisitorToken("")
 			require.NoError(t, err)
 			return token
 		}
@@ -77,7 +77,7 @@ func TestVisitorsWithoutTrustedProxiesAreLimitedByConnectionAddress(t *testing.T
 				want = http.StatusTooManyRequests
 			}
 			require.Equal(t, want, call(http.MethodPost, "/v1/visitors", "", anonymous), "token %d", i)
-			token, err := n.auth.IssueVisitorToken()
+			token, err := n.auth.IssueVisitorToken("")
 			require.NoError(t, err)
 			visitor := map[string]string{"Authorization": "Bearer " + token, "X-Forwarded-For": fmt.Sprint("192.0.2.", i)}
 			require.Equal(t, want, call(http.MethodPut, "/v1/videos/cat/reaction", `{"reaction":"LIKE"}`, visitor), "a forged header gives write %d no new limit", i)

@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/regions/auth"
 )
 
 // R61
@@ -53,5 +57,36 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		for _, got := range []answer{n.rest(t, renewal), n.rest(t, otherNetwork), off.rest(t, renewal), refused} {
 			doc.requireDocumented(t, doc.Paths["/v1/visitors"]["post"], got)
 		}
+	})
+}
+
+// R61
+func TestVisitorMarkDependsOnNetworkDayAndSecret(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		markOf := func(secret, address string) string {
+			n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+				cfg.Auth = auth.Config{Secret: []byte(strings.Repeat(secret, 32)), Visitors: true}
+				cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+			})
+			defer n.stop() //nolint:errcheck // the drain is not under test
+
+			header := map[string]string{"X-Forwarded-For": address, "Authorization": ""}
+			token := n.rest(t, restCall{Method: http.MethodPost, Path: "/v1/visitors", Header: header}).Body["token"]
+			visitor, err := n.auth.Identify(t.Context(), http.Header{"Authorization": {fmt.Sprint("Bearer ", token)}})
+			require.NoError(t, err)
+			require.Regexp(t, `^visitor:[0-9a-f]{12}:\w{26}$`, visitor.User)
+
+			return strings.Split(visitor.Subject, ":")[1]
+		}
+
+		mark := markOf("a", "2001:db8::1")
+		time.Sleep(23 * time.Hour)
+		require.Equal(t, mark, markOf("a", "2001:db8:0:1::2"))
+		require.NotEqual(t, mark, markOf("a", "2001:db8:1::1"), "another network")
+		require.NotEqual(t, mark, markOf("b", "2001:db8::1"), "another secret")
+
+		time.Sleep(time.Hour)
+		require.NotEqual(t, mark, markOf("a", "2001:db8::1"), "another day")
 	})
 }

@@ -48,8 +48,8 @@ func TestIssueTokenRoundTrip(t *testing.T) {
 func TestIssueVisitorTokenNamesANewVisitor(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true, Issuer: "site", Audience: []string{"likes"}, UserClaim: "oid"})
-	first := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken()))))
-	second := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken()))))
+	first := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken("")))))
+	second := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken("")))))
 	require.True(t, first.IsVisitor())
 	require.NotEqual(t, first.User, second.User)
 }
@@ -59,7 +59,7 @@ func TestIssueVisitorTokenNamesANewVisitor(t *testing.T) {
 func TestVisitorTokenIsNotSignedWithTheSecret(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
-	_, err := jwt.Parse(must(a.IssueVisitorToken()), func(*jwt.Token) (any, error) { return testSecret, nil })
+	_, err := jwt.Parse(must(a.IssueVisitorToken("")), func(*jwt.Token) (any, error) { return testSecret, nil })
 	require.ErrorIs(t, err, jwt.ErrTokenSignatureInvalid)
 
 	user := must(a.Identify(t.Context(), bearer(userToken(t, visitorPrefix+"ann"))))
@@ -69,7 +69,7 @@ func TestVisitorTokenIsNotSignedWithTheSecret(t *testing.T) {
 // R61
 func TestVisitorTokenIsRefusedWhileVisitorsAreOff(t *testing.T) {
 	t.Parallel()
-	token := must(newAuthenticator(t, Config{Secret: testSecret, Visitors: true}).IssueVisitorToken())
+	token := must(newAuthenticator(t, Config{Secret: testSecret, Visitors: true}).IssueVisitorToken(""))
 	requireRejected(t, errVisitorsOff, newAuthenticator(t, Config{Secret: testSecret}), token)
 }
 
@@ -82,11 +82,11 @@ func TestSecondSecretVerifiesButNeverSigns(t *testing.T) {
 	after := newAuthenticator(t, Config{Secret: newSecret, Visitors: true})
 	require.True(t, during.accepts(t, userToken(t, "alice")))
 	requireRejected(t, errBadSignature, after, userToken(t, "alice"))
-	requireRejected(t, errBadSignature, before, must(during.IssueVisitorToken()))
+	requireRejected(t, errBadSignature, before, must(during.IssueVisitorToken("")))
 
 	requireRejected(t, errBadSignature, during, must(before.signVisitorToken("alice")))
 
-	old := must(before.IssueVisitorToken())
+	old := must(before.IssueVisitorToken(""))
 	renewed, err := during.RenewVisitorToken(t.Context(), bearer(old))
 	require.NoError(t, err)
 	require.Equal(t, must(before.Identify(t.Context(), bearer(old))), must(after.Identify(t.Context(), bearer(renewed))))
@@ -121,7 +121,7 @@ func TestRenewVisitorTokenRefusesOtherTokens(t *testing.T) {
 func TestVisitorKeepsTheIDWhenLoginSettingsChange(t *testing.T) {
 	t.Parallel()
 	before := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
-	token := must(before.IssueVisitorToken())
+	token := must(before.IssueVisitorToken(""))
 	want := must(before.Identify(t.Context(), bearer(token)))
 	for name, cfg := range map[string]Config{
 		"issuer":     {Issuer: "login"},

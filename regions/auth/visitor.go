@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 const (
 	visitorPrefix   = "visitor:"
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
+	markBytes       = 6                    // of the keyed hash in a visitor's id
 )
 
 // visitorKey derives from secret a separate key for the tokens of visitors (browsers without an account). The website's
@@ -27,8 +29,15 @@ func visitorKey(secret []byte) []byte {
 
 // IssueVisitorToken returns a token with a random user id, for a browser without an account. The token is valid for a
 // year. Rate-limit calls of this method: each new id lets the same person like a video once more.
-func (a *Authenticator) IssueVisitorToken() (string, error) {
-	return a.signVisitorToken(visitorPrefix + rand.Text())
+//
+// The id has the form visitor:MARK:RANDOM. The mark is a keyed hash of the client's network and the day in UTC, so an
+// operator can find all visitors that one attacker registered on that day.
+func (a *Authenticator) IssueVisitorToken(network string) (string, error) {
+	mac := hmac.New(sha256.New, a.cfg.Secret)
+	fmt.Fprintf(mac, "likewise visitor mark %s %s", time.Now().UTC().Format(time.DateOnly), network)
+	mark := mac.Sum(nil)[:markBytes]
+
+	return a.signVisitorToken(fmt.Sprintf("%s%x:%s", visitorPrefix, mark, rand.Text()))
 }
 
 // RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. It also accepts a
