@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -74,6 +75,9 @@ type Config struct {
 	PrivateCounts bool
 	// Dislikes says whether users may dislike, and which callers get the number of dislikes. Default: public.
 	Dislikes likewisev1.DislikeMode
+	// VideoIDs is a regular expression. Clients can like or dislike a video only if its whole id matches. An empty
+	// string allows every id.
+	VideoIDs string
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
 	// node limits no reads by address. It limits visitors' new tokens, writes and erasures by the connection's address.
@@ -121,6 +125,9 @@ func (c Config) Validate() error {
 	}
 	if c.Auth.Visitors && c.PrivateCounts {
 		errs = append(errs, errors.New("--visitors: would let any browser read --private-counts: remove one of the two"))
+	}
+	if _, err := regexp.Compile(c.VideoIDs); err != nil {
+		errs = append(errs, fmt.Errorf("--video-ids: %w", err))
 	}
 	if c.MaxDeadline < c.Deadline {
 		errs = append(errs, fmt.Errorf("--max-deadline: want at least --deadline (%s), have %s", c.Deadline, c.MaxDeadline))

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
@@ -90,4 +91,29 @@ func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 			require.Regexp(t, `refusals_total{limit="`+limit+`"} [1-9]`, page(t, n.url("/metrics")))
 		})
 	}
+}
+
+// R59
+func TestVideoIDsLetOnlyKeylessUndoReachOtherIDs(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.VideoIDs = "cat|cats" })
+	keys := make(chan string, 10)
+	n.store.BeforeSet = func(_ context.Context, set storage.Set) error {
+		keys <- set.IdempotencyKey
+		return nil
+	}
+	client := n.as(t, "ann", connect.WithInterceptors(withHeader("Idempotency-Key", "key")))
+
+	for _, junk := range []string{"dog", "cat1", "1cats"} {
+		_, err := client.SetReaction(t.Context(), like(junk))
+		require.ErrorContains(t, requireCode(t, connect.CodeInvalidArgument, err), "--video-ids")
+
+		_, err = client.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: junk})
+		require.NoError(t, err)
+		require.Empty(t, <-keys)
+	}
+
+	_, err := client.SetReaction(t.Context(), like("cats"))
+	require.NoError(t, err)
+	require.Equal(t, "key", <-keys)
 }

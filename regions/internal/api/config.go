@@ -43,6 +43,9 @@ type Config struct {
 	TrustedProxies limits.Proxies
 	// Dislikes says whether users may dislike, and which callers get the number of dislikes.
 	Dislikes likewisev1.DislikeMode
+	// VideoIDs is a valid regular expression. Clients can like or dislike a video only if its whole id matches. An empty
+	// string allows every id.
+	VideoIDs string
 	// HTTPMaxAge is how long an HTTP cache may serve counts. 0 forbids caching.
 	HTTPMaxAge time.Duration
 	// LoadTimeout limits each load of counts for WatchCounts streams or for a page of ListMyReactions.

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"regexp"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -14,11 +15,15 @@ import (
 	"likewise/storage"
 )
 
-var errBadAction = &rpc.InvalidError{Field: "action", Message: "must be like, dislike or none"}
+var (
+	errBadAction    = &rpc.InvalidError{Field: "action", Message: "must be like, dislike or none"}
+	errUnknownVideo = &rpc.InvalidError{Field: "video_id", Message: "is not an id of this site: it does not match the node's --video-ids"}
+)
 
 // ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
 type ReactionService struct {
-	cfg Config
+	cfg      Config
+	videoIDs *regexp.Regexp
 	// hubs has one hub for each visibility in use. Streams without dislikes have their own hub, which never sees a
 	// dislike and so sends no event for it.
 	hubs map[visibility]*watch.Hub
@@ -26,7 +31,8 @@ type ReactionService struct {
 
 // NewReactionService returns a ReactionService, and registers its metrics. Its streams get updates only while Run runs.
 func NewReactionService(cfg Config) *ReactionService {
-	s := &ReactionService{cfg: cfg}
+	s := &ReactionService{cfg: cfg, videoIDs: regexp.MustCompile(cfg.VideoIDs)}
+	s.videoIDs.Longest() // "cat|cats" must match all of "cats"
 	s.addHubs()
 	return s
 }
@@ -91,6 +97,16 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if set, err = withPreconditions(ctx, set); err != nil {
 		return nil, err
 	}
+
+	if !s.isKnownVideo(set.Video) {
+		if set.Desired != storage.None {
+			return nil, errUnknownVideo
+		}
+		// An undo must pass, because the reaction may be imported, or older than Config.VideoIDs. Without its key, the
+		// undo stores nothing unless the reaction exists.
+		set.IdempotencyKey = ""
+	}
+
 	cache, address := s.cfg.Counts, visitorAddress(ctx, s.cfg.TrustedProxies)
 	misses, _ := cache.Cost(countcache.Freshness{}, string(set.Video))
 	withCounts := misses == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(address, userClient(user)))
@@ -121,6 +137,11 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		resp.Counts, resp.CountsIncludeChange = countsToProto(counts, s.visibilityFor(ctx)), true
 	}
 	return resp, nil
+}
+
+// isKnownVideo reports whether Config.VideoIDs allows the id.
+func (s *ReactionService) isKnownVideo(video storage.VideoID) bool {
+	return s.cfg.VideoIDs == "" || s.videoIDs.FindString(string(video)) == string(video)
 }
 
 // GetReaction reads the caller's reaction to a video from the primary.

@@ -74,6 +74,7 @@ func (c *Serve) serverConfig() (regions.Config, error) {
 		ReportHops:    c.IndexPage != "",
 		PrivateCounts: c.PrivateCounts,
 		Dislikes:      likewisev1.DislikeMode(likewisev1.DislikeMode_value["DISLIKES_"+strings.ToUpper(c.Dislikes)]),
+		VideoIDs:      c.VideoIDs,
 		Deadline:      c.Deadline,
 		MaxDeadline:   c.MaxDeadline,
 		IdleTimeout:   c.IdleTimeout,

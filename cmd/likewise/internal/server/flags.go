@@ -78,6 +78,8 @@ type Serve struct {
 	CountsMaxStale   time.Duration  `default:"60s" placeholder:"DURATION" group:"Counts:" help:"Serve cached counts up to this age while the database is down."`
 	CountsHTTPMaxAge time.Duration  `name:"counts-http-max-age" default:"1s" zero:"" placeholder:"DURATION" group:"Counts:" help:"Let browsers and CDNs cache public counts for this many whole seconds. 0 turns it off."`
 
+	VideoIDs string `name:"video-ids" placeholder:"REGEXP" group:"Limits:" help:"Accept likes and dislikes only if the whole video id matches this regular expression. Default: every id."`
+
 	LimitReactions        int `default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many new likes and dislikes a second. 0 turns it off."`
 	LimitVideos           int `default:"2000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user to react to this many new videos a day. 0 turns it off."`
 	LimitKeys             int `default:"5000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many new idempotency keys a day. 0 turns it off."`
