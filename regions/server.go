@@ -88,16 +88,13 @@ func (s *Server) buildComponents() (err error) {
 }
 
 func (s *Server) peerDeps() peer.Deps {
-	deps := peer.Deps{
-		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes, Store: s.deps.Store,
+	return peer.Deps{
+		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes,
+		Store:        limitedStore{Store: s.deps.Store, server: s, commit: limits.ShareWrites(visitorCommits, s.deps.Store.Set)},
 		DatabaseDown: s.databaseDown, OnCommit: s.counts.ApplyWrite, Health: s.ownHealth,
 		Deadline: s.cfg.Deadline, MaxDeadline: s.cfg.MaxDeadline, ReportHops: s.cfg.ReportHops,
 		Observer: s.observer, Log: s.deps.Log, Tracer: s.deps.Tracer, Registerer: s.deps.Registerer,
 	}
-	if s.cfg.Peers != nil { // a single node receives all writes of a user, and limits them on arrival
-		deps.Store = limitedStore{Store: s.deps.Store, limiter: s.limiter, share: s.writeShare}
-	}
-	return deps
 }
 
 func (s *Server) apiConfig() api.Config {

@@ -17,15 +17,22 @@ type Store interface {
 	api.VideoStates
 }
 
-// limitedStore applies the per-user rate limits to each write that this node commits.
+// visitorCommits bounds the visitors' writes in this node's commit queue, from all nodes together. It is half of a
+// default batch, and the queue always admits a write that fits the next batch.
+const visitorCommits = 256
+
+// limitedStore applies the limits to each write that this node commits.
 type limitedStore struct {
 	peer.Store
-	limiter *limits.Limiter
-	share   func() float64
+	server *Server
+	commit limits.SetFunc
 }
 
 func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	return s.limiter.Decide(ctx, set, s.share(), s.Store.Set)
+	if s.server.cfg.Peers == nil { // a single node receives all writes of a user, and limits them on arrival
+		return s.commit(ctx, set)
+	}
+	return s.server.limiter.Decide(ctx, set, s.server.writeShare(), s.commit)
 }
 
 // writeShare estimates the fraction of the cluster's writes that this node commits. The node allows each user that

@@ -42,6 +42,12 @@ func EncodeUserID(subject string) (UserID, bool) {
 	return escape(subject), true
 }
 
+// VisitorPrefix begins the id of each visitor: a browser without an account.
+const VisitorPrefix = "visitor:"
+
+// IsVisitor reports whether the id has the form of a visitor's id.
+func (u UserID) IsVisitor() bool { return strings.HasPrefix(string(u), VisitorPrefix) }
+
 func escape(subject string) UserID {
 	const digits = "0123456789ABCDEF"
 	id := make([]byte, 0, 3*MaxSubject)

@@ -97,7 +97,9 @@ func (a *Authenticator) Identify(ctx context.Context, header http.Header) (Calle
 	if err != nil {
 		return Caller{}, err
 	}
-	a.cache.Set(hash, verified)
+	if !verified.caller.visitor { // visitors' tokens are cheap to verify, and must not evict the tokens of signed-in users
+		a.cache.Set(hash, verified)
+	}
 	return verified.caller, nil
 }
 

@@ -41,3 +41,6 @@ func UserFrom(ctx context.Context) (storage.UserID, error) {
 	}
 	return caller.User, nil
 }
+
+// IsGuest reports whether the caller is a visitor or has no token. One person can act as any number of guests.
+func (c Caller) IsGuest() bool { return c.visitor || c.User == "" && len(c.Scopes) == 0 }

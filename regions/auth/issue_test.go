@@ -52,6 +52,7 @@ func TestIssueVisitorTokenNamesANewVisitor(t *testing.T) {
 	second := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken("")))))
 	require.True(t, first.IsVisitor())
 	require.NotEqual(t, first.User, second.User)
+	require.Zero(t, a.cache.EstimatedSize(), "visitors take no room in the token cache")
 }
 
 // R61: the site's own API may share the secret with Likewise. If the secret signed visitors' tokens, which any browser
@@ -62,7 +63,7 @@ func TestVisitorTokenIsNotSignedWithTheSecret(t *testing.T) {
 	_, err := jwt.Parse(must(a.IssueVisitorToken("")), func(*jwt.Token) (any, error) { return testSecret, nil })
 	require.ErrorIs(t, err, jwt.ErrTokenSignatureInvalid)
 
-	user := must(a.Identify(t.Context(), bearer(userToken(t, visitorPrefix+"ann"))))
+	user := must(a.Identify(t.Context(), bearer(userToken(t, "visitor:ann"))))
 	require.False(t, user.IsVisitor(), "the key marks a visitor, not the name")
 }
 
@@ -108,7 +109,7 @@ func TestRenewVisitorTokenRefusesOtherTokens(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
 	for token, want := range map[string]error{
-		userToken(t, visitorPrefix+"ann"):      errNeedsVisitor,
+		userToken(t, "visitor:ann"):            errNeedsVisitor,
 		testSigners().otherSecret.issue(t, ""): errBadSignature,
 	} {
 		_, err := a.RenewVisitorToken(t.Context(), bearer(token))
@@ -142,9 +143,9 @@ func TestVisitorKeepsTheIDWhenLoginSettingsChange(t *testing.T) {
 func TestVisitorTokenGrantsNoScopeAndExpires(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
-	admin := must(IssueToken(visitorKey(testSecret), Claims{Subject: visitorPrefix + "ann", Scopes: []string{ScopeAdmin}}, time.Hour))
+	admin := must(IssueToken(visitorKey(testSecret), Claims{Subject: "visitor:ann", Scopes: []string{ScopeAdmin}}, time.Hour))
 	require.Empty(t, must(a.Identify(t.Context(), bearer(admin))).Scopes)
 
-	expired := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": visitorPrefix + "ann", "exp": 1})
+	expired := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "visitor:ann", "exp": 1})
 	requireRejected(t, errExpired, a, must(expired.SignedString(visitorKey(testSecret))))
 }

@@ -7,14 +7,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"likewise/storage"
 )
 
 const (
-	visitorPrefix   = "visitor:"
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
 	markBytes       = 6                    // of the keyed hash in a visitor's id
 )
@@ -37,7 +35,7 @@ func (a *Authenticator) IssueVisitorToken(network string) (string, error) {
 	fmt.Fprintf(mac, "likewise visitor mark %s %s", time.Now().UTC().Format(time.DateOnly), network)
 	mark := mac.Sum(nil)[:markBytes]
 
-	return a.signVisitorToken(fmt.Sprintf("%s%x:%s", visitorPrefix, mark, rand.Text()))
+	return a.signVisitorToken(fmt.Sprintf("%s%x:%s", storage.VisitorPrefix, mark, rand.Text()))
 }
 
 // RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. It also accepts a
@@ -66,7 +64,7 @@ func (a *Authenticator) signVisitorToken(subject string) (string, error) {
 func (a *Authenticator) verifyVisitor(c claims) (verifiedToken, error) {
 	user, ok := storage.EncodeUserID(c.subject)
 	switch {
-	case !ok || !strings.HasPrefix(c.subject, visitorPrefix):
+	case !ok || !user.IsVisitor():
 		return verifiedToken{}, errBadSignature // a thief of an old secret must not renew a token in a user's name
 	case a.expired(c.expires, time.Now()):
 		return verifiedToken{}, errExpired

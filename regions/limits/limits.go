@@ -63,6 +63,9 @@ type Limiter struct {
 	// [receivingByAddress] limits the writes in flight of all visitors of an address.
 	receivingByAddress *waitingWrites
 
+	// [visitorErasures] takes the place of [nodeErasures] for visitors.
+	visitorErasures *buckets
+
 	refusals *prometheus.CounterVec
 }
 
@@ -70,8 +73,9 @@ type Limiter struct {
 // queue. The address may have at most maxWaitingVisitors * Config.WaitingWrites writes in flight.
 const maxWaitingVisitors = 8
 
-// erasuresPerSecond limits how many requests to erase a user's data one node accepts from all clients together. Each
-// erasure briefly locks every slot, which delays other users' writes.
+// erasuresPerSecond limits how many requests to erase a user's data one node accepts from all signed-in users
+// together. Visitors have a separate limit of half that rate.
+// Each erasure briefly locks every slot, which delays other users' writes.
 const erasuresPerSecond = 2
 
 // New returns a Limiter. registerer may be nil.
@@ -93,6 +97,7 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	}
 	if cfg.Erasures > 0 {
 		l.nodeErasures = perSecond(erasuresPerSecond)
+		l.visitorErasures = perSecond(erasuresPerSecond / 2)
 	}
 	for _, limit := range storage.AllLimits() {
 		l.refusals.WithLabelValues(string(limit))
@@ -190,11 +195,20 @@ func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take
 // A failed erasure normally does not count against Config.Erasures. An erasure that the client canceled does count if
 // it may have committed. If such erasures were free, a client could escape the limit by canceling each call.
 func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
+	return l.chargeErasure(ctx, client, l.nodeErasures, erase)
+}
+
+// EraseVisitor is Erase for a visitor. Visitors do not count against the erasuresPerSecond of signed-in users.
+func (l *Limiter) EraseVisitor(ctx context.Context, network string, erase func() error) error {
+	return l.chargeErasure(ctx, network, l.visitorErasures, erase)
+}
+
+func (l *Limiter) chargeErasure(ctx context.Context, client string, shared *buckets, erase func() error) error {
 	token := l.erasures.take(client, 1)
 	if token.wait > 0 {
 		return l.refuse(ctx, storage.LimitErasures, token.wait)
 	}
-	if wait := l.nodeErasures.take("", 1).wait; wait > 0 {
+	if wait := shared.take("", 1).wait; wait > 0 {
 		token.refundIfUnused(false, nil)
 		return l.refuse(ctx, storage.LimitErasures, wait)
 	}

@@ -54,7 +54,7 @@ func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 	}
 	outcomes, err := readBatch(ctx, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []countcache.Result {
-			return s.cfg.Counts.GetMany(ctx, videos, limitRefresh(ctx, freshness))
+			return s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, freshness))
 		},
 		func(id string, read countcache.Result) *likewisev1.CountsOutcome {
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {

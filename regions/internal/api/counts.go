@@ -31,7 +31,7 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 		}
 		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts, v), OwnReaction: stateToProto(read.own)}, nil
 	}
-	counts, err := s.cfg.Counts.Get(ctx, video, limitRefresh(ctx, freshness))
+	counts, err := s.cfg.Counts.Get(ctx, video, limitLoads(ctx, freshness))
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ type ownOutcome struct {
 // countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
 // reaction: if the cached counts may be older than the reaction, the counts come from the database.
 func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
-	cached := s.cfg.Counts.GetMany(ctx, videos, freshness)
+	cached := s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, freshness))
 	own, err := s.readOwn(ctx, videos, cached, s.cfg.Counts.SourceFor(freshness))
 	outcomes := make([]ownOutcome, len(videos))
 	for i := range outcomes {
@@ -106,7 +106,7 @@ func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.Video
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
-	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitRefresh(ctx, countcache.Freshness{Refresh: refresh})) {
+	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, countcache.Freshness{Refresh: refresh})) {
 		if read.Err != nil {
 			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
 		} else {

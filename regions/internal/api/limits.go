@@ -18,22 +18,43 @@ import (
 	"likewise/storage"
 )
 
+// These constants bound the work that all visitors together have in flight on one node: see limits.Share.
+const (
+	visitorWrites   = 2048 // half of a queue of forwarded writes
+	visitorErasures = 1
+	// visitorReadIDs counts the ids in reads of own reactions, which share statements. A list needs a database connection
+	// of its own, and counts as listIDs ids. So at most two lists run at once.
+	visitorReadIDs = 4000
+	listIDs        = 1500
+)
+
 // LimitCalls returns the Interceptor that applies each client's rate limits to reads and to EraseMe. Opening a stream
 // counts as one read. Writes have their own limits: see limits.Limiter.Receive.
 func LimitCalls(cfg Config) rpc.Interceptor {
 	l := &callLimiter{cfg: cfg, isRead: readProcedures()}
+	reads := limits.NewShare(visitorReadIDs)
+	erasures := limits.NewShare(visitorErasures)
+
 	return func(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
+		caller, _ := auth.CallerFrom(ctx)
+		serve := func() error { return next(ctx, call) }
+
 		switch {
 		case l.isRead[call.Procedure]:
 			if err := l.chargeRead(ctx, call); err != nil {
 				return err
 			}
+			if caller.IsVisitor() && call.Stream == nil { // a public read has no caller, so this call reads own reactions
+				return reads.Do(ctx, l.readIDs(call.Request), serve)
+			}
 		case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
-			caller, _ := auth.CallerFrom(ctx)
 			client := clientOf(caller, call, cfg.TrustedProxies.OrDirect())
-			return cfg.Limiter.Erase(ctx, client, func() error { return next(ctx, call) })
+			if caller.IsVisitor() {
+				return cfg.Limiter.EraseVisitor(ctx, client, func() error { return erasures.Do(ctx, 1, serve) })
+			}
+			return cfg.Limiter.Erase(ctx, client, serve)
 		}
-		return next(ctx, call)
+		return serve()
 	}
 }
 
@@ -62,11 +83,13 @@ func readProcedures() map[string]bool {
 // chargeRead counts a read against its client's rate limits. Callers with ScopeService or ScopeAdmin are exempt.
 func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	caller, authenticated := auth.CallerFrom(ctx)
-	if !authenticated && l.cfg.TrustedProxies != nil && call.Header.Get("Authorization") != "" {
+	if !authenticated && call.Header.Get("Authorization") != "" {
 		caller, _ = l.cfg.Authenticator.Identify(ctx, call.Header) // a public read with an invalid token counts against its address
 	}
+	call.Guest = caller.IsGuest()
+
 	client := cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User))
-	if client == "" || isPrivileged(caller) {
+	if !authenticated && l.cfg.TrustedProxies == nil || isPrivileged(caller) {
 		return nil
 	}
 	misses, refreshes := l.cost(call.Request)
@@ -82,13 +105,25 @@ func isPrivileged(caller auth.Caller) bool {
 	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
 }
 
-// limitRefresh returns a copy of freshness. If the client has reached its rate limit on cache refreshes, the copy
-// forbids this call to refresh cached counts.
-func limitRefresh(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
-	if call, ok := rpc.CallFrom(ctx); ok && call.SkipRefresh {
-		freshness.Refresh = countcache.RefreshNever
+// limitLoads returns freshness with the limits of the call's client. A guest's loads get a low priority. A client that
+// has reached its rate limit on cache refreshes starts no refresh.
+func limitLoads(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
+	if call, ok := rpc.CallFrom(ctx); ok {
+		freshness.LowPriority = call.Guest
+		if call.SkipRefresh {
+			freshness.Refresh = countcache.RefreshNever
+		}
 	}
 	return freshness
+}
+
+// readIDs returns the part of visitorReadIDs that a request takes.
+func (l *callLimiter) readIDs(request proto.Message) int {
+	if _, isList := request.(interface{ GetPageToken() string }); isList {
+		return listIDs
+	}
+	ids, _ := l.cost(request)
+	return ids
 }
 
 // cost returns the work that a request charges to the client's rate limits. misses counts the items that must be read

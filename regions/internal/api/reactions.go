@@ -12,6 +12,7 @@ import (
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
+	"likewise/regions/limits"
 	"likewise/storage"
 )
 
@@ -22,8 +23,9 @@ var (
 
 // ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
 type ReactionService struct {
-	cfg      Config
-	videoIDs *regexp.Regexp
+	cfg          Config
+	videoIDs     *regexp.Regexp
+	setAsVisitor limits.SetFunc
 	// hubs has one hub for each visibility in use. Streams without dislikes have their own hub, which never sees a
 	// dislike and so sends no event for it.
 	hubs map[visibility]*watch.Hub
@@ -33,6 +35,7 @@ type ReactionService struct {
 func NewReactionService(cfg Config) *ReactionService {
 	s := &ReactionService{cfg: cfg, videoIDs: regexp.MustCompile(cfg.VideoIDs)}
 	s.videoIDs.Longest() // "cat|cats" must match all of "cats"
+	s.setAsVisitor = limits.ShareWrites(visitorWrites, cfg.Router.Set)
 	s.addHubs()
 	return s
 }
@@ -117,7 +120,7 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if address == "" {
 		result, err = s.cfg.Limiter.Receive(ctx, set, s.cfg.Router.Set)
 	} else {
-		result, err = s.cfg.Limiter.ReceiveFromVisitor(ctx, address, set, s.cfg.Router.Set)
+		result, err = s.cfg.Limiter.ReceiveFromVisitor(ctx, address, set, s.setAsVisitor)
 	}
 	if err != nil {
 		return nil, err

@@ -86,5 +86,10 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)
-	return watch.Client{Key: cmp.Or(key, "connection "+call.RemoteAddr), LimitStreams: key != "", LimitLoads: !isPrivileged(caller)}
+	return watch.Client{
+		Key:          cmp.Or(key, "connection "+call.RemoteAddr),
+		LimitStreams: key != "",
+		LimitLoads:   !isPrivileged(caller),
+		SignedIn:     !caller.IsGuest(),
+	}
 }

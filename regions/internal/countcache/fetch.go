@@ -68,8 +68,16 @@ func (f *fetcher) loadFrom(ctx context.Context, s *source, reads []*read) {
 		if len(reads) == 0 {
 			return
 		}
+
+		loads := f.cache.load(s, entriesOf(reads)...)
+		if !f.req.LowPriority {
+			for _, l := range loads {
+				l.urgent.Store(true)
+			}
+		}
+
 		var retries []*read
-		for i, l := range f.cache.load(s, entriesOf(reads)...) {
+		for i, l := range loads {
 			if f.await(ctx, s, l, reads[i]) {
 				retries = append(retries, reads[i])
 			}

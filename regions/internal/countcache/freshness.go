@@ -21,6 +21,8 @@ type Freshness struct {
 	After time.Time
 	// Refresh says what the call does with cached counts that are fresh enough, but due for a refresh.
 	Refresh Refresh
+	// LowPriority lets the loads of other calls overtake this call's loads in the queue.
+	LowPriority bool
 }
 
 // Refresh selects whether a call reloads cached counts that are older than Config.RefreshAfter, and whether the

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"likewise/regions/internal/guard"
 	"likewise/storage"
 )
 
@@ -38,6 +40,8 @@ type load struct {
 	// overlapped is set if another load gave the entry a new snapshot while this load was unfinished. This load's
 	// snapshot may then be older than the entry's. entry.mu guards the field.
 	overlapped bool
+	// urgent is set if a call without Freshness.LowPriority waits for the load.
+	urgent atomic.Bool
 
 	// A call may read the following fields after done is closed.
 	started     time.Time // the start of the query; until then, the time at which the load was queued
@@ -156,8 +160,24 @@ func (c *Cache) unpinLocked(e *entry) {
 	}
 }
 
+// prioritize moves the urgent loads to the front of the queue, and otherwise keeps the order.
+func (s *source) prioritize() {
+	var urgent []*load
+	others := s.queue[:0]
+	for _, l := range s.queue {
+		if l.urgent.Load() && guard.SignedInShare {
+			urgent = append(urgent, l)
+		} else {
+			others = append(others, l)
+		}
+	}
+	s.queue = slices.Insert(others, 0, urgent...)
+}
+
 // startQueryLocked takes a batch from the front of the queue, and queries it in a new goroutine.
 func (c *Cache) startQueryLocked(s *source) {
+	s.prioritize()
+
 	n, started := min(len(s.queue), maxBatch), time.Now()
 	batch := slices.Clone(s.queue[:n])
 	s.queue = slices.Delete(s.queue, 0, n)

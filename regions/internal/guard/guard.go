@@ -9,6 +9,9 @@ const (
 	HomeLimit = true // the node that commits a write counts it against the user's limit of new reactions
 )
 
+// SignedInShare keeps visitors and clients without a token from using up a budget that signed-in users need.
+const SignedInShare = true
+
 // Guards of the count cache. A load is a read of a video's counter shards from the database.
 const (
 	Rev      = true // of two values of one counter shard, the cache keeps the value with the higher rev

@@ -11,6 +11,8 @@ var (
 	Doubt     = guard.InForce("doubt")
 	HomeLimit = guard.InForce("home-limit")
 
+	SignedInShare = guard.InForce("signed-in-share")
+
 	Rev      = guard.InForce("rev")
 	Pushes   = guard.InForce("pushes")
 	Removals = guard.InForce("removals")

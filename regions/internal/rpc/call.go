@@ -36,6 +36,8 @@ type Call struct {
 	Counted bool
 	// SkipRefresh is true if the client's rate limit forbids this call to reload cached counts from the database.
 	SkipRefresh bool
+	// Guest is true for a read by a visitor, or by a client without a valid token.
+	Guest bool
 
 	// The fields below carry Connect's values through a Chain.
 	connectRequest  connect.AnyRequest

@@ -55,6 +55,11 @@ func (h *Hub) startRound() (topics []*topic) {
 	queue := slices.DeleteFunc(h.turns, func(c *clientState) bool { return len(c.watchers) == 0 })
 	for _, c := range queue {
 		c.unvisited = c.videos
+		for c.SignedIn && c.unvisited > 0 && len(topics) < roundSize/2 {
+			topics = h.takeTurnLocked(c, topics)
+		}
+	}
+	for _, c := range queue {
 		if c.videos <= roundSize/len(queue) { // a client within its equal share of the round never waits for other clients
 			topics = h.takeTurnLocked(c, topics)
 		}

@@ -35,6 +35,9 @@ const (
 	// reservedVideos is extra capacity on top of maxVideos. Only streams that watch at most videosPerStream videos
 	// may use it. An ordinary web page can then still open a stream after large streams have used up maxVideos.
 	reservedVideos = 10_000
+	// signedInVideos is further capacity, which only signed-in clients may use. It exceeds reservedVideos, so that
+	// the small streams of other clients leave room for large streams too.
+	signedInVideos = 15_000
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
@@ -75,6 +78,9 @@ type Client struct {
 	// LimitStreams says whether Config.PerClient limits this client's open streams. LimitLoads says whether the Hub
 	// calls Config.AllowLoad before Run loads a video for this client.
 	LimitStreams, LimitLoads bool
+	// SignedIn is false for a visitor, and for a client without a token. Only signed-in clients may use the last tenth
+	// of Config.PerNode, and signedInVideos. They also get the first half of each round.
+	SignedIn bool
 }
 
 // Hub holds the watched videos of a node. It is safe for concurrent use.
@@ -287,15 +293,21 @@ func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 
 // admitLocked returns an error if a new stream would exceed a limit.
 func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
+	streamLimit := h.cfg.PerNode - h.cfg.PerNode/10
 	videoLimit := maxVideos
+	if client.SignedIn {
+		streamLimit = h.cfg.PerNode
+		videoLimit += signedInVideos
+	}
 	if len(videos) <= videosPerStream {
 		videoLimit += reservedVideos
 	}
+
 	isNew := func(video storage.VideoID) bool { return h.topics[video] == nil }
 	switch c := h.clients[client]; {
 	case client.LimitStreams && c != nil && c.weight >= h.cfg.PerClient:
 		return ErrClientFull
-	case h.watchers >= h.cfg.PerNode, len(h.topics) >= videoLimit && slices.ContainsFunc(videos, isNew):
+	case h.watchers >= streamLimit, len(h.topics) >= videoLimit && slices.ContainsFunc(videos, isNew):
 		return ErrNodeFull
 	default:
 		return nil

@@ -86,13 +86,9 @@ func TestWatchEnforcesStreamLimitsAndReleasesClosedStreams(t *testing.T) {
 
 // R14
 func TestRoundsReachEveryVideoOfManyLargeClients(t *testing.T) {
-	h := New(Config{PerNode: roundSize})
+	h := New(Config{PerNode: 2 * roundSize})
 	for client := range roundSize {
-		videos := make([]storage.VideoID, videosPerStream+1)
-		for i := range videos {
-			videos[i] = storage.VideoID(fmt.Sprint(client, "-", i))
-		}
-		_, err := h.join(Client{Key: fmt.Sprint(client)}, videos)
+		_, err := h.join(Client{Key: fmt.Sprint(client)}, videosOf(client, videosPerStream+1))
 		require.NoError(t, err)
 	}
 	loaded := map[*topic]bool{}
@@ -109,11 +105,7 @@ func TestRoundsReachEveryPageAndNeverSkipClientWithinItsShare(t *testing.T) {
 	const rounds = 5
 	h := New(Config{PerNode: roundSize})
 	for page := range rounds*roundSize/videosPerStream - 1 {
-		videos := make([]storage.VideoID, videosPerStream)
-		for i := range videos {
-			videos[i] = storage.VideoID(fmt.Sprint(page, "-", i))
-		}
-		_, err := h.join(Client{Key: fmt.Sprint(page)}, videos)
+		_, err := h.join(Client{Key: fmt.Sprint(page)}, videosOf(page, videosPerStream))
 		require.NoError(t, err)
 	}
 	small, err := h.join(Client{Key: "small"}, []storage.VideoID{"cat"})
@@ -175,4 +167,30 @@ func TestWakeReachesOnlyOpenStreamsAfterOthersLeaveInAnyOrder(t *testing.T) {
 			require.Len(t, h.topics, min(len(open), 1))
 		}
 	}
+}
+
+// R59: the small streams reach the limit on streams first, and the larger streams the limit on videos.
+func TestGuestsLeaveStreamsVideosAndTurnsForSignedInClient(t *testing.T) {
+	for _, size := range []int{1, videosPerStream} {
+		h := New(Config{PerNode: 5000})
+		for guest := range h.cfg.PerNode {
+			_, _ = h.join(Client{Key: fmt.Sprint(guest)}, videosOf(guest, size))
+		}
+		_, err := h.join(Client{}, videosOf(-1, 1))
+		require.ErrorIs(t, err, ErrNodeFull)
+
+		user, err := h.join(Client{SignedIn: true}, videosOf(-1, 100))
+		require.NoError(t, err)
+		h.startRound()
+		require.Equal(t, h.round, user.topics[99].round)
+	}
+}
+
+// videosOf returns ids that no other client watches.
+func videosOf(client, count int) []storage.VideoID {
+	videos := make([]storage.VideoID, count)
+	for i := range videos {
+		videos[i] = storage.VideoID(fmt.Sprint(client, "-", i))
+	}
+	return videos
 }
