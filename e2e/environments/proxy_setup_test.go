@@ -38,6 +38,8 @@ func newTLSProxy(t *testing.T, file string, nodes []string) *reverseProxy {
 	writeFile(t, p.dir, "site.pem", string(cert))
 	writeFile(t, p.dir, "site.pem.key", string(key))
 	pairs := []string{"listen 443", "listen " + p.addr, "bind :443", "bind " + p.addr, "/etc/likewise", p.dir, "/var/cache", p.dir}
+	// The rate limits hardly refill, so that a slow machine reaches them after the same number of requests.
+	pairs = append(pairs, "rate=500r/s", "rate=1r/m", "_rate(20s)", "_rate(1h)")
 	for i := range 3 {
 		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:8080", i+1), nodes[i%len(nodes)])
 	}
@@ -51,7 +53,8 @@ const nginxMain = `daemon off;
 user root root;
 pid pid;
 error_log stderr;
-events { worker_connections 1000; }
+worker_rlimit_nofile 20000;
+events { worker_connections 16000; }
 http {
     access_log off;
     client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
