@@ -4,7 +4,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"os"
 	"os/exec"
@@ -21,8 +20,8 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-// loadDefaultCompose runs prepare beside a copy of the default Compose file, adds settings to .env, and returns the services.
-func loadDefaultCompose(t *testing.T, settings string) map[string]composeService {
+// loadDefaultCompose runs prepare beside a copy of the default Compose file, adds settings to .env, and returns the project.
+func loadDefaultCompose(t *testing.T, settings string) composeProject {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS("../compose")))
@@ -32,18 +31,22 @@ func loadDefaultCompose(t *testing.T, settings string) map[string]composeService
 	require.Equal(t, "600\n", string(run(t, nil, "stat", "--format=%a", env)))
 	require.NoError(t, os.WriteFile(env, append(readFile(t, env), settings...), 0o600))
 	run(t, nil, prepare) // must keep the settings
-	return decode[composeProject](t, run(t, nil, "docker-compose", "--project-directory", dir, "config"))[0].Services
+	return decode[composeProject](t, run(t, nil, "docker-compose", "--project-directory", dir, "config"))[0]
 }
 
-// startComposePostgres starts a server with the password and database that the postgres image would set up, and returns its address.
-// The test server's superuser is also named likewise.
-func startComposePostgres(t *testing.T, env map[string]string) string {
+// startComposePostgres starts a server, and returns its address.
+// Like the postgres image, it sets the superuser's password and then runs the project's SQL.
+func startComposePostgres(t *testing.T, project composeProject) string {
 	t.Helper()
 	server, err := postgres.Start(t.Context(), postgres.Options{BinDir: os.Getenv("LIKEWISE_POSTGRES_18_BIN"), Durability: postgres.Volatile})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
-	require.NoError(t, server.CreateDatabase(t.Context(), env["POSTGRES_DB"]))
-	require.NoError(t, server.Exec(t.Context(), "postgres", fmt.Sprintf("ALTER USER %s PASSWORD '%s'", env["POSTGRES_USER"], env["POSTGRES_PASSWORD"])))
+
+	script := "ALTER ROLE CURRENT_USER PASSWORD '" + project.Services["postgres"].Environment["POSTGRES_PASSWORD"] + "';" +
+		project.Configs["init"].Content + "SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL"
+	withPassword := run(t, []byte(script), os.Getenv("LIKEWISE_POSTGRES_18_BIN")+"/psql", "-XqAt", server.URL("postgres"))
+	require.Equal(t, "likewise_owner\n", string(withPassword), "the node's password must not admit the superuser")
+
 	u, err := url.Parse(server.URL("postgres"))
 	require.NoError(t, err)
 	return u.Host
@@ -52,15 +55,16 @@ func startComposePostgres(t *testing.T, env map[string]string) string {
 // R48: the default file's node runs as a process, with the test's addresses in place of the containers' addresses.
 func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
-	services := loadDefaultCompose(t, "SUBNET=127.0.0.0/8\nLIKEWISE_VISITORS=true\nLIKEWISE_LIMIT_VISITORS=1\n")
-	node, database := services["likewise"], services["postgres"]
+	project := loadDefaultCompose(t, "SUBNET=127.0.0.0/8\nLIKEWISE_VISITORS=true\nLIKEWISE_LIMIT_VISITORS=1\n")
+	node := project.Services["likewise"]
+	database := project.Services["postgres"]
 	require.Equal(t, "127.0.0.1", node.Ports[0].HostIP)
 	require.Empty(t, database.Ports)
 	require.Equal(t, "volume", database.Volumes[0].Type)
 
 	addr := testcluster.FreeAddr(t)
 	ops := testcluster.FreeAddr(t)
-	addresses := strings.NewReplacer("postgres:5432", startComposePostgres(t, database.Environment), "0.0.0.0:8080", addr, "127.0.0.1:8080", addr)
+	addresses := strings.NewReplacer("postgres:5432", startComposePostgres(t, project), "0.0.0.0:8080", addr, "127.0.0.1:8080", addr)
 	env := []string{"PATH=" + filepath.Dir(testcluster.Binary(t)) + ":" + os.Getenv("PATH"), "LIKEWISE_ADDR=" + ops, "LIKEWISE_OPS_LISTEN=" + ops}
 	for name, value := range node.Environment {
 		env = append(env, name+"="+addresses.Replace(value))
@@ -93,4 +97,11 @@ func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 		curl -s -o /dev/null -w '%{http_code} ' -X POST -H "X-Forwarded-For: $client" http://127.0.0.1:8080/v1/visitors; done`)
 	require.NoError(t, err, output)
 	require.Equal(t, "200 200 429 ", output, "each client behind the proxy has its own limit")
+
+	// The restore refuses a role that can run programs.
+	output, err = shell("cd " + t.TempDir() + "; PATH=" + os.Getenv("LIKEWISE_POSTGRES_18_BIN") + `:$PATH
+		pg_dump --format=custom "$LIKEWISE_DATABASE_URL" >backup.dump
+		likewise restore backup.dump --yes
+		likewise migrate --regions local`)
+	require.NoError(t, err, output)
 }

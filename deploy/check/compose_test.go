@@ -17,7 +17,10 @@ import (
 )
 
 // composeProject holds the fields of a loaded Compose file that the tests read.
-type composeProject struct{ Services map[string]composeService }
+type composeProject struct {
+	Services map[string]composeService
+	Configs  map[string]struct{ Content string }
+}
 
 // composeService holds the fields of a Compose service that the tests read.
 type composeService struct {

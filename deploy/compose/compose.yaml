@@ -14,7 +14,7 @@ services:
     environment:
       LIKEWISE_NAME: node-1 # the default, the host name, changes with each container
       LIKEWISE_LISTEN: 0.0.0.0:8080
-      LIKEWISE_DATABASE_URL: postgres://likewise:${POSTGRES_PASSWORD:?run ./prepare first}@postgres:5432/likewise?sslmode=disable
+      LIKEWISE_DATABASE_URL: postgres://likewise_owner:${POSTGRES_PASSWORD:?run ./prepare first}@postgres:5432/likewise?sslmode=disable
       # A proxy on the host connects through the gateway of this network.
       LIKEWISE_TRUSTED_PROXIES: &subnet ${SUBNET:-172.29.80.0/24}
     # Keep the port on loopback: it has no TLS, and a direct client could forge X-Forwarded-For.
@@ -35,18 +35,27 @@ services:
   postgres:
     image: postgres:18 # another major version cannot read the volume
     environment:
-      POSTGRES_USER: likewise
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?run ./prepare first}
-      POSTGRES_DB: likewise
+    configs:
+      - {source: init, target: /docker-entrypoint-initdb.d/likewise.sql}
     volumes: ["postgres:/var/lib/postgresql"]
     healthcheck:
       # Check by TCP. During the first start, a temporary server answers on the Unix socket.
-      test: [CMD, pg_isready, --host=127.0.0.1, --username=likewise]
+      test: [CMD, pg_isready, --host=127.0.0.1, --username=postgres]
       interval: 5s
       start_period: 5m # crash recovery can take minutes
     restart: unless-stopped
     stop_grace_period: 1m # time for the last checkpoint
     shm_size: 256mb # parallel queries can exceed the default of 64 MB
+
+configs:
+  # PostgreSQL's superuser runs these statements at the first start. They move the password to an ordinary role,
+  # because the node knows the password. Afterwards the superuser can log in only inside PostgreSQL's container.
+  init:
+    content: |
+      ALTER ROLE CURRENT_USER PASSWORD NULL;
+      CREATE ROLE likewise_owner LOGIN PASSWORD '${POSTGRES_PASSWORD}';
+      CREATE DATABASE likewise OWNER likewise_owner;
 
 networks:
   default:
