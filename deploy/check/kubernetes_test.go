@@ -115,18 +115,22 @@ func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
 	require.Contains(t, call("get", "cat", "--user", "alice", "--json", "--addr", nodes[0]), `"LIKE"`)
 }
 
-// Only the API's port is open to every source, and the policies name each port of the nodes.
+// No port is open to every source, and the policies name each port of the nodes. The nodes trust no network by default.
 func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
 	t.Parallel()
 	for _, folder := range overlays(t) {
 		m := manifests(decode[resource](t, kustomize(t, folder)))
-		nodes, isPublic := m.pods()["likewise"], map[int]bool{}
+		nodes := m.pods()["likewise"]
+		require.Equal(t, "none", m.environment(t, nodes.Spec.Containers[0])["LIKEWISE_TRUSTED_PROXIES"], folder)
+
+		admitsProxy := map[int]bool{}
 		for _, r := range m {
 			for _, rule := range r.Spec.Ingress {
 				require.Equal(t, []*pod{nodes}, selectPods(m, r.Spec.PodSelector), folder)
 				require.NotEmpty(t, rule.Ports, "%s: a rule without ports opens all ports", folder)
+				require.NotEmpty(t, rule.From, "%s: a rule without sources admits every pod", folder)
 				for _, port := range rule.Ports {
-					isPublic[port.Port] = isPublic[port.Port] || len(rule.From) == 0
+					admitsProxy[port.Port] = strings.Contains(fmt.Sprint(rule.From), "likewise-proxy:true")
 					isForNodes := strings.Contains(fmt.Sprint(rule.From), "app.kubernetes.io/name:likewise")
 					require.Equal(t, port.Port == 7946 || port.Port == 7947, isForNodes, "%s: only the peers' ports require the nodes' label", folder)
 				}
@@ -136,7 +140,7 @@ func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
 		for _, port := range nodes.Spec.Containers[0].Ports {
 			want[port.ContainerPort] = port.Name == "http"
 		}
-		require.Equal(t, want, isPublic, folder)
+		require.Equal(t, want, admitsProxy, folder)
 	}
 }
 

@@ -7,8 +7,11 @@ spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: likewise}}
   policyTypes: [Ingress]
   ingress:
-    # The API is open to every client.
-    - ports:
+    # Only your Ingress or Gateway calls the API: give its namespace this label.
+    # Any other pod in LIKEWISE_TRUSTED_PROXIES could forge a client's address.
+    - from:
+        - namespaceSelector: {matchLabels: {likewise-proxy: "true"}}
+      ports:
         - {port: 8080}
     # The operators' port serves metrics and profiles without a token.
     - from:
