@@ -3,10 +3,12 @@
 package environments
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,7 +77,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 	blocks := guideBlocks(t, "backup.md")
 	backUp, onSameServer, onNewServer, finish := blocks[0], blocks[1], blocks[2], blocks[3]
 	server := startPostgres(t, binDir)
-	sh := newShell(t, server.URL(databaseName), "OWNER_PASSWORD=likewise_owner")
+	sh := newShell(t, server.URL(databaseName), "OWNER_PASSWORD=likewise_owner", "SERVER_URL="+server.URL(databaseName))
 	serve := func(admin string) node {
 		storagetest.Exec(t, storagetest.Conn(t, admin), "ALTER ROLE likewise_write PASSWORD 'likewise_write'")
 		writer := withUser(t, admin, "likewise_write")
@@ -92,26 +94,29 @@ func runBackupGuide(t *testing.T, binDir string) {
 
 	superuser := server.URL("likewise")
 	admin := withUser(t, superuser, "old_owner")
-	sh.run(t, `psql "`+server.URL(databaseName)+`" -c "CREATE USER old_owner CREATEROLE PASSWORD 'old_owner'" -c "CREATE DATABASE likewise OWNER old_owner"
+	sh.run(t, `psql "$SERVER_URL" -c "CREATE USER old_owner CREATEROLE PASSWORD 'old_owner'" -c "CREATE DATABASE likewise OWNER old_owner"
 		likewise migrate --regions eu --roles --database-url "`+admin+`"`)
 	n, conn := serve(admin), storagetest.Conn(t, admin)
 	require.NoError(t, n.set(t.Context(), like))
 	sh.run(t, `printf 'user_id,video_id\nbob,dog\nzoe,dog\n' | likewise import -`)
 	n.setVideoState(t, "dog", "delete")
 	storagetest.Exec(t, conn, `UPDATE videos SET updated_at = now() - INTERVAL '6 days';
-		CREATE TABLE posts AS SELECT 'cat' AS id; CREATE TABLE "videos old" (id TEXT PRIMARY KEY)`)
+		CREATE USER app; CREATE TABLE posts AS SELECT 'cat' AS id; CREATE TABLE "videos old" (id TEXT PRIMARY KEY)`)
 	sh.run(t, backUp+"likewise user erase zoe >nodes.log")
 	n.setVideoState(t, "dog", "enable")
 	require.NoError(t, n.set(t.Context(), dislike))
+	requireUnsafeRolesRefused(t, sh, superuser)
 	requireRestoreRefusals(t, sh, admin)
 
 	// After the backup, the site changes its data and rights, an operator drops a table, and a newer release migrates.
-	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); CREATE USER app; GRANT SELECT ON video_counts TO app;
+	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); GRANT SELECT ON video_counts TO app;
 		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
 		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 2)`)
-	require.Regexp(t, "(?s)does not know the index public.newer_index.*a newer release had migrated", sh.run(t, onSameServer))
+	onSameServer = strings.ReplaceAll(onSameServer, "likewise_owner", "old_owner")
+	require.Regexp(t, "(?s)does not know.*public.newer_index.*a newer release had migrated", sh.run(t, onSameServer))
 	requireRestored(n, admin)
-	sh.run(t, `likewise restore likewise.dump --yes --database-url "`+superuser+`"`)
+	sh.run(t, `psql "$SERVER_URL" -c "ALTER ROLE old_owner NOCREATEROLE; CREATE USER deputy PASSWORD 'deputy' IN ROLE old_owner"
+		likewise restore likewise.dump --yes --database-url "`+withUser(t, admin, "deputy")+`"`)
 	require.Equal(t, 2, queryValue[int](t, admin, "SELECT count(*) FROM posts"))
 	require.Equal(t, "old_owner", queryValue[string](t, admin, "SELECT tableowner FROM pg_tables WHERE tablename = 'reactions'"))
 	require.True(t, queryValue[bool](t, admin, "SELECT has_table_privilege('app', 'video_counts', 'SELECT')"))
@@ -132,6 +137,31 @@ func runBackupGuide(t *testing.T, binDir string) {
 	require.False(t, queryValue[bool](t, admin, "SELECT has_table_privilege('likewise_write', 'second.reactions', 'INSERT')"))
 }
 
+// requireUnsafeRolesRefused requires that the restore refuses each role that could run programs. Every session starts
+// in the owner's role, from which RESET ROLE or SET ROLE leads to the unsafe role. The owner loses CREATEROLE.
+func requireUnsafeRolesRefused(t *testing.T, sh *shell, superuser string) {
+	t.Helper()
+	conn := storagetest.Conn(t, superuser)
+	storagetest.Exec(t, conn, `ALTER ROLE old_owner NOCREATEROLE; CREATE ROLE creator CREATEROLE;
+		CREATE ROLE exporter; GRANT EXECUTE ON FUNCTION lo_export TO exporter`)
+
+	unsafe := []string{
+		"SUPERUSER", "NOINHERIT IN ROLE likewise", "IN ROLE exporter",
+		"NOINHERIT IN ROLE pg_execute_server_program", "IN ROLE pg_write_server_files", "IN ROLE pg_read_server_files",
+	}
+	if queryValue[bool](t, superuser, "SELECT current_setting('server_version_num')::INT < 160000") {
+		unsafe = append(unsafe, "CREATEROLE", "IN ROLE creator")
+	}
+
+	for _, rights := range unsafe {
+		storagetest.Exec(t, conn, "CREATE USER unsafe PASSWORD 'unsafe' "+rights+
+			"; GRANT old_owner TO unsafe; ALTER ROLE unsafe SET role = old_owner")
+		out := sh.run(t, `! likewise restore likewise.dump --yes --database-url "`+withUser(t, superuser, "unsafe")+`"`)
+		require.Contains(t, out, "could let a backup run programs", rights)
+		storagetest.Exec(t, conn, "DROP USER unsafe")
+	}
+}
+
 // requireRestoreRefusals requires that each impossible restore names its cause, and leaves the tables as they are.
 func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 	t.Helper()
@@ -142,9 +172,23 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 	)
 	backup := readFile(t, filepath.Join(sh.dir, "likewise.dump"))
 	writeFile(t, sh.dir, "short.dump", backup[:len(backup)-100])
+
+	// edited writes a backup with an attack in place of a statement, and returns the command that restores this backup.
+	// The archive stores the statement's length, so spaces fill the rest.
+	edited := func(file, attack string) string {
+		statement := regexp.MustCompile(`CREATE TABLE public.reactions [^;]+`).FindString(backup)
+		writeFile(t, sh.dir, file, strings.Replace(backup, statement, fmt.Sprintf("%-*s", len(statement), attack), 1))
+		return restore + "--yes " + file
+	}
+
 	conn, before := storagetest.Conn(t, admin), queryValue[int](t, admin, tableID)
 	for _, c := range []struct{ prepare, script, want, undo string }{
 		{script: restore + "likewise.dump", want: "add --yes"},
+		{script: edited("shell.dump", `\! echo >attacked`), want: "echo.*unexpected statement"},
+		{script: edited("inline.dump", `SET jit = off \! echo >attacked`), want: "syntax error"},
+		{script: edited("role.dump", "RESET ROLE"), want: "RESET ROLE.*unexpected statement"},
+		{script: edited("program.dump", "COPY public.posts (id) FROM PROGRAM 'id'"), want: "PROGRAM.*unexpected statement"},
+		{script: edited("commit.dump", "SET jit = off; COMMIT"), want: "multiple commands"},
 		{script: restore + "--yes short.dump", want: "read the backup: .*end of file"},
 		{script: restore + "--yes likewise.dump --schema other", want: "lacks the table other.reactions"},
 		{script: dump + "--exclude-table-data changes; " + restore + "--yes bad.dump", want: "lacks the table public.changes or its rows"},
@@ -168,7 +212,7 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 				CREATE TRIGGER skip BEFORE UPDATE ON audits FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`,
 			undo:   "DROP SCHEMA site CASCADE; DROP INDEX by_state; DROP TRIGGER skip ON audits",
 			script: restore + "--yes likewise.dump",
-			want:   "Likewise: constraint notes_id_fkey on table site.notes, index public.by_state, materialized view site.most, trigger skip on table public.audits, view site.top\n",
+			want:   "Likewise: constraint notes_id_fkey on table site.notes, index public.by_state, materialized view site.most, trigger skip on table public.audits, view site.top;",
 		},
 	} {
 		storagetest.Exec(t, conn, c.prepare)
@@ -178,4 +222,5 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 		require.Equal(t, before, queryValue[int](t, admin, tableID), c.script)
 		storagetest.Exec(t, conn, c.undo)
 	}
+	require.NoFileExists(t, filepath.Join(sh.dir, "attacked"))
 }

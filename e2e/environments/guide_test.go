@@ -21,11 +21,15 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	importTable, topVideos, erase, backUp, restore := blocks[0], blocks[1], blocks[2], backup[0], backup[1]+backup[3]
 	upgrade := guideBlocks(t, "database-roles.md")[0]
 
-	admin, binary := startPostgres(t, "").URL(databaseName), testcluster.Binary(t)
+	superuser := startPostgres(t, "").URL(databaseName)
+	storagetest.Exec(t, storagetest.Conn(t, superuser),
+		"CREATE USER likewise_owner CREATEROLE PASSWORD 'likewise_owner'; ALTER DATABASE likes OWNER TO likewise_owner")
+
+	admin := withUser(t, superuser, "likewise_owner")
 	conn := storagetest.Conn(t, admin)
 	storagetest.Exec(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
 		FROM generate_series(0, 99999) AS i`)
-	run(t, binary, "migrate", "--regions", "eu", "--roles", "--schema", "own", "--database-url", admin)
+	run(t, testcluster.Binary(t), "migrate", "--regions", "eu", "--roles", "--schema", "own", "--database-url", admin)
 	as := func(role string) string {
 		storagetest.Exec(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
 		return withUser(t, admin, role)
@@ -35,7 +39,8 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
 		Args: []string{"--sweep-url", as("likewise_likes__own_sweep"), "--read-url", as("likewise_likes__own_read")},
 	})
-	sh := newShell(t, admin, "SITE_URL="+admin, "ADMIN_URL="+admin, "LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.Addr())
+	sh := newShell(t, superuser, "SERVER_URL="+superuser, "SITE_URL="+admin, "ADMIN_URL="+admin,
+		"LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.Addr())
 	runScript := func(script string) string {
 		writeFile(t, sh.dir, "nodes.log", n.log(t))
 		return sh.run(t, script)

@@ -1,11 +1,13 @@
 package schema
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,17 +19,17 @@ import (
 //go:embed restore.sql
 var restoreTemplate string
 
-// RestorePlan replaces Likewise's tables by the tables of a pg_dump archive, in one transaction. The caller sends
-// Before, then the script of pg_restore for Entries, and After only if that script was complete.
+// RestorePlan says how [Manager.Restore] replaces Likewise's tables by the tables of a pg_dump archive.
 type RestorePlan struct {
 	// Entries is the input of "pg_restore --use-list". It leaves out the objects of other applications.
 	Entries string
-	// Before begins the transaction and drops the tables. After commits.
-	Before, After string
 	// Replaces is true if the database has Likewise's tables.
 	Replaces bool
 	// IsNewer is true if a newer release has migrated the database. The plan leaves that release's additional tables.
 	IsNewer bool
+
+	// before begins the transaction, checks the role and drops the tables. after commits.
+	before, after string
 }
 
 // PlanRestore plans the restore of an archive, whose contents are the output of "pg_restore --list". It changes nothing.
@@ -65,6 +67,31 @@ func (m Manager) PlanRestore(ctx context.Context, contents string) (plan Restore
 	return plan, err
 }
 
+// Restore carries out a plan in one transaction. script is the output of pg_restore for the plan's Entries, and must
+// end with an error if pg_restore fails. Restore refuses a role that could run programs on the database server.
+// It returns the names of the dropped indexes that this release does not know.
+func (m Manager) Restore(ctx context.Context, plan RestorePlan, script io.Reader) (unknownIndexes string, _ error) {
+	d, err := m.connectSchemaDB(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer d.close(ctx) // rolls back after an error
+
+	if _, err := d.conn.Exec(ctx, plan.before); err != nil {
+		return "", err
+	}
+	if err := d.conn.QueryRow(ctx, "SHOW likewise.unknown_indexes").Scan(&unknownIndexes); err != nil {
+		return "", err
+	}
+
+	if err := runScript(ctx, d.conn.PgConn(), bufio.NewReader(script)); err != nil {
+		return "", err
+	}
+
+	_, err = d.conn.Exec(ctx, plan.after)
+	return unknownIndexes, err
+}
+
 func (p *RestorePlan) render(schema sqldb.SchemaName, tables, indexes []string) error {
 	script := template.Must(template.New("restore").Parse(restoreTemplate))
 	data := map[string]any{
@@ -73,7 +100,8 @@ func (p *RestorePlan) render(schema sqldb.SchemaName, tables, indexes []string) 
 	}
 	var before, after strings.Builder
 	err := cmp.Or(script.ExecuteTemplate(&before, "before", data), script.ExecuteTemplate(&after, "after", data))
-	p.Before, p.After = before.String(), after.String()
+	p.before = before.String()
+	p.after = after.String()
 	return err
 }
 

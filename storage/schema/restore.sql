@@ -3,6 +3,34 @@ BEGIN;
 SET statement_timeout = 0;
 SET lock_timeout = '30s';
 SET search_path = '';
+SET likewise.unknown_indexes = '';
+
+-- The backup's statements can switch to the role that logged in, and to every role of which that role is a member.
+-- A role that can write the server's files can run programs through the server's configuration.
+-- A role that can read these files may find a superuser's credentials.
+DO $restore$
+DECLARE
+    reachable NAME[] := ARRAY(SELECT rolname FROM pg_roles WHERE pg_has_role(session_user, oid, 'MEMBER'));
+    unsafe NAME;
+BEGIN
+    SELECT rolname INTO unsafe FROM pg_roles
+     WHERE rolname = ANY (reachable)
+       AND (rolsuper OR rolname IN ('pg_execute_server_program', 'pg_write_server_files', 'pg_read_server_files')
+            OR has_function_privilege(oid, 'lo_export(oid, text)', 'EXECUTE'))
+     ORDER BY rolname <> session_user;
+    IF FOUND THEN
+        RAISE 'the rights of the role % could let a backup run programs on the server: '
+              'log in as an owner of the tables that is no superuser and has no access to programs or files', unsafe;
+    END IF;
+
+    -- Before PostgreSQL 16, a role with CREATEROLE can grant itself pg_execute_server_program.
+    SELECT rolname INTO unsafe FROM pg_roles WHERE rolname = ANY (reachable) AND rolcreaterole;
+    IF FOUND AND current_setting('server_version_num')::INT < 160000 THEN
+        RAISE 'before PostgreSQL 16, CREATEROLE could let a backup run programs on the server: '
+              'first run ALTER ROLE % NOCREATEROLE', quote_ident(unsafe);
+    END IF;
+END $restore$;
+
 DO $restore$
 DECLARE
     names TEXT[] := string_to_array('{{.Tables}}', ',');
@@ -13,7 +41,6 @@ DECLARE
          ORDER BY relname <> 'slots', relname); -- a write locks slots first
     old_owner NAME := (SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = ours[1]);
     dependents TEXT;
-    unknown_index REGCLASS;
     statement TEXT;
 BEGIN
     IF to_regnamespace('{{.Schema}}') IS NULL THEN
@@ -47,17 +74,13 @@ BEGIN
        AND (k.contype <> 'f' AND k.conrelid = ANY (ours)) IS NOT TRUE
        AND (c.relkind = 'i' AND (c.relname = ANY (indexes) OR {{.IsNewer}})) IS NOT TRUE; -- a newer release may have added the index
     IF dependents IS NOT NULL THEN
-        RAISE 'other objects depend on the tables of Likewise: %', dependents
-            USING HINT = 'Drop these objects, and create them again after the restore.';
+        RAISE 'other objects depend on the tables of Likewise: %; drop these objects, and create them again after the restore', dependents;
     END IF;
 
     -- The check above accepts the index of a constraint, and every index after a newer release's migration.
-    FOR unknown_index IN
-        SELECT oid FROM pg_class JOIN pg_index ON indexrelid = oid
-         WHERE indrelid = ANY (ours) AND NOT indisprimary AND relname <> ALL (indexes)
-    LOOP
-        RAISE WARNING 'this release does not know the index %, and drops it', unknown_index USING HINT = 'If you still need it, create it again.';
-    END LOOP;
+    PERFORM set_config('likewise.unknown_indexes', coalesce(string_agg(oid::REGCLASS::TEXT, ', '), ''), true)
+       FROM pg_class JOIN pg_index ON indexrelid = oid
+      WHERE indrelid = ANY (ours) AND NOT indisprimary AND relname <> ALL (indexes);
 
     -- The current grants replace the grants of the backup, whose roles this server may lack.
     -- acldefault lists a table without grants too, so that the end of the script revokes its default privileges.
@@ -83,10 +106,10 @@ DECLARE
     missing TEXT := (SELECT string_agg(name, ', ') FROM unnest(string_to_array('{{.Tables}}', ',')) AS name WHERE to_regclass('{{.Schema}}.' || name) IS NULL);
 BEGIN
     IF ((SELECT max(version) FROM {{.Schema}}.likewise_versions) <= {{.Version}}) IS NOT TRUE THEN
-        RAISE 'the backup does not have schema version {{.Version}} or older' USING HINT = 'Restore it with the release that made it, or a later release.';
+        RAISE 'the backup does not have schema version {{.Version}} or older: restore it with the release that made it, or a later release';
     END IF;
     IF missing IS NOT NULL AND (SELECT max(version) FROM {{.Schema}}.likewise_versions) = {{.Version}} THEN -- an older version has fewer tables
-        RAISE 'the backup lacks %', missing USING HINT = 'Use a backup of the whole schema.';
+        RAISE 'the backup lacks %: use a backup of the whole schema', missing;
     END IF;
     FOR statement IN
         WITH grants AS (

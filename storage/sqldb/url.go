@@ -154,17 +154,6 @@ func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// passwordPattern matches a password after a URL's user, in a URL's query, and in a list of keywords and values.
-var passwordPattern = regexp.MustCompile(`^(\w+://[^:/?]*):[^/?]*(@)|([?&])password=[^&]*&?|(?:^|\s)password\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
-
-// CutPassword returns a valid database URL without its password, and the password that a connection would use.
-func CutPassword(connString string) (rest, password string) {
-	if cfg, err := pgconn.ParseConfig(connString); err == nil {
-		password = cfg.Password
-	}
-	return passwordPattern.ReplaceAllString(connString, "$1$2$3"), password
-}
-
 // tlsSources returns a source for each URL of cfg that names a certificate or a CA.
 func tlsSources(cfg Config) (map[string]*tlsreload.Source, error) {
 	sources := map[string]*tlsreload.Source{}

@@ -96,15 +96,3 @@ func TestConnectionsSpreadOverGateways(t *testing.T) {
 		})
 	}
 }
-
-func TestCutPassword(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		"postgres://me:a%20b@x:5432,y/db":                "postgres://me@x:5432,y/db",
-		"postgres://me@x:5432/db?password=a%20b&user=me": "postgres://me@x:5432/db?user=me",
-		"host=x password = 'a b' user=me":                "host=x user=me",
-	} {
-		rest, password := CutPassword(text)
-		require.Equal(t, []string{want, "a b"}, []string{rest, password})
-	}
-}

@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os/exec"
 	"strings"
+	"sync"
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/storage/schema"
@@ -18,14 +18,14 @@ import (
 // Restore is the command "restore".
 type Restore struct {
 	File        string `arg:"" help:"Restore this file of \"pg_dump --format custom\"."`
-	DatabaseURL string `required:"" env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect directly to this PostgreSQL primary, as the owner of the tables or a superuser."`
+	DatabaseURL string `required:"" env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect directly to this PostgreSQL primary, as the owner of the tables."`
 	Schema      string `env:"LIKEWISE_SCHEMA" default:"public" placeholder:"NAME" help:"Restore the tables of this SQL schema."`
 	Yes         bool   `help:"Confirm that the backup replaces existing tables."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Restore) Help() string {
-	return `Replace Likewise's tables in one transaction, and leave all other objects alone. The tables keep their owner and their grants, and nodes can keep running. The waiting time of each deleted video starts again. The command runs pg_restore and psql.
+	return `Replace Likewise's tables in one transaction, and leave all other objects alone. The tables keep their owner and their grants, and nodes can keep running. The waiting time of each deleted video starts again. The command needs pg_restore. It refuses a role that could run programs on the database server, such as a superuser.
 
 Example:
   likewise restore likewise.dump --database-url postgres://owner@localhost/likewise`
@@ -38,7 +38,18 @@ func (c *Restore) Validate() error {
 
 // Run restores the backup.
 func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
-	plan, err := c.plan(ctx)
+	var contents strings.Builder
+	if err := c.pgRestore(ctx, "", &contents, "--list"); err != nil {
+		return err
+	}
+
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema)})
+	if err != nil {
+		return explain(ctx, err)
+	}
+	defer store.Close()
+
+	plan, err := store.PlanRestore(ctx, contents.String())
 	if foreign, ok := errors.AsType[*schema.ForeignTableError](err); ok {
 		return fmt.Errorf("%w: correct --schema, or drop the table if it is a damaged table of Likewise", foreign)
 	}
@@ -48,8 +59,14 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 	if plan.Replaces && !c.Yes {
 		return cli.WithStatus(cli.StatusRefused, errors.New("the database has Likewise's tables: add --yes to replace them, and lose all changes since the backup"))
 	}
-	if err := c.apply(ctx, plan, std.Err); err != nil {
+
+	unknownIndexes, err := c.apply(ctx, store, plan)
+	if err != nil {
 		return fmt.Errorf("%w; the restore is one transaction, so it is safe to repeat", explain(ctx, err))
+	}
+
+	if unknownIndexes != "" {
+		fmt.Fprintln(std.Err, "dropped the indexes that this release does not know; create them again if you need them:", unknownIndexes)
 	}
 	if plan.IsNewer {
 		fmt.Fprintln(std.Err, "a newer release had migrated this database: drop the tables that it added before you upgrade again")
@@ -58,45 +75,20 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 	return nil
 }
 
-func (c *Restore) plan(ctx context.Context) (schema.RestorePlan, error) {
-	var contents strings.Builder
-	if err := c.pgRestore(ctx, "", &contents, "--list"); err != nil {
-		return schema.RestorePlan{}, err
-	}
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema)})
-	if err != nil {
-		return schema.RestorePlan{}, err
-	}
-	defer store.Close()
-	return store.PlanRestore(ctx, contents.String())
-}
+// apply pipes the script of pg_restore into the store. If the backup is damaged, the store reads an error and rolls back.
+func (c *Restore) apply(ctx context.Context, store *sqlstore.Store, plan schema.RestorePlan) (unknownIndexes string, _ error) {
+	var running sync.WaitGroup
+	defer running.Wait()
 
-// apply pipes the plan and the backup's script into psql. If the backup is damaged, psql gets no COMMIT.
-func (c *Restore) apply(ctx context.Context, plan schema.RestorePlan, stderr io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	script, w := io.Pipe()
-	readErr := make(chan error, 1)
-	go func() {
-		defer w.Close() //nolint:errcheck // closing a pipe cannot fail
-		err := c.pgRestore(ctx, plan.Entries, w, "--use-list=/dev/stdin", "--file=-", "--no-owner", "--no-tablespaces")
-		if err == nil {
-			_, err = io.WriteString(w, plan.After)
-		}
-		if ctx.Err() != nil { // psql has ended first, and has the error
-			err = nil
-		}
-		readErr <- err
-	}()
-	psql := c.psql(ctx)
-	psql.Stdin, psql.Stderr = io.MultiReader(strings.NewReader(plan.Before), script), stderr
-	err := cmp.Or(psql.Run(), ctx.Err()) // psql also succeeds if an interrupt cuts its input short
-	if err != nil {
-		err = fmt.Errorf("psql: %w", err)
-	}
-	cancel()
-	_ = script.Close()
-	return cmp.Or(<-readErr, err)
+	script, output := io.Pipe()
+	defer script.Close() //nolint:errcheck // cannot fail; pg_restore ends at its next write
+
+	running.Go(func() {
+		err := c.pgRestore(ctx, plan.Entries, output, "--use-list=/dev/stdin", "--file=-", "--no-owner", "--no-tablespaces")
+		_ = output.CloseWithError(err)
+	})
+
+	return store.Restore(ctx, plan, script)
 }
 
 func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer, flags ...string) error {
@@ -111,15 +103,4 @@ func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer,
 	default:
 		return nil
 	}
-}
-
-// psql returns the command that runs a script. The password of a URL moves to the environment, because
-// other users of the machine can read a process's arguments.
-func (c *Restore) psql(ctx context.Context) *exec.Cmd {
-	address, password := sqldb.CutPassword(c.DatabaseURL)
-	cmd := exec.CommandContext(ctx, "psql", "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never", "--dbname", address)
-	if password != "" {
-		cmd.Env = append(cmd.Environ(), "PGPASSWORD="+password)
-	}
-	return cmd
 }
