@@ -53,7 +53,7 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	require.Contains(t, runScript(importTable), "100000 changed")
 	require.Regexp(t, `\| +1000\n`, runScript(topVideos))
 	runScript(backUp)
-	require.Contains(t, runScript(erase), "the id leaves the database")
+	require.Contains(t, runScript(erase), "a keyed hash of the id stays")
 	requireErased()
 	require.Contains(t, runScript(restore), "1 erased user in the log, 1 to erase again")
 	requireErased()

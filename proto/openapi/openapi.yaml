@@ -98,7 +98,7 @@ paths:
                 - ChangeService
     /v1/me:
         delete:
-            description: EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the reply stays. The reply says when the caller's user id leaves the database. After an error, a node may still finish the erasure. Repeat the call to be sure.
+            description: EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the reply stays. The reply says when the caller's user id expires. A keyed hash of the id stays. After an error, a node may still finish the erasure. Repeat the call to be sure.
             operationId: ReactionService_EraseMe
             parameters:
                 - $ref: '#/components/parameters/Timeout'

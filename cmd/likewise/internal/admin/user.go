@@ -64,6 +64,8 @@ type userErase struct {
 func (*userErase) Help() string {
 	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of the write role.
 
+A keyed hash of the id stays in the database. With the write role or a backup, an attacker can find the id by trying candidates.
+
 Example:
   likewise user erase alice >> nodes.log`
 }
@@ -167,7 +169,7 @@ func (c *userErase) printResult(std cli.Streams, receipts []erasure.Receipt, res
 	}
 	fmt.Fprintln(std.Err, "the reactions are undone")
 	if until := result.RetainedUntil; until != nil {
-		fmt.Fprintln(std.Err, "the id leaves the database when its last rows expire, at", until.UTC().Format(time.RFC3339))
+		fmt.Fprintln(std.Err, "a keyed hash of the id stays; the last rows with the id itself expire at", until.UTC().Format(time.RFC3339))
 	}
 	if result.Warning != "" {
 		fmt.Fprintln(std.Err, "warning:", result.Warning)

@@ -124,7 +124,7 @@ type ReactionServiceClient interface {
 	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
 	// EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the
-	// reply stays. The reply says when the caller's user id leaves the database.
+	// reply stays. The reply says when the caller's user id expires. A keyed hash of the id stays.
 	// After an error, a node may still finish the erasure. Repeat the call to be sure.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
@@ -380,7 +380,7 @@ type ReactionServiceHandler interface {
 	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
 	// EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the
-	// reply stays. The reply says when the caller's user id leaves the database.
+	// reply stays. The reply says when the caller's user id expires. A keyed hash of the id stays.
 	// After an error, a node may still finish the erasure. Repeat the call to be sure.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
