@@ -88,6 +88,13 @@ type Counts struct {
 	AsOf time.Time
 }
 
+// MinTombstoneLifetime is the shortest time for which the row of an undone reaction must stay, so that no version is
+// given twice. A new row's version and a tombstone's age both count from the start of a transaction. Each of these two
+// transactions may then wait for its lock, for less than 5 s.
+//
+// The database's clock may go back by the amount by which the configured lifetime exceeds this minimum.
+const MinTombstoneLifetime = 10 * time.Second
+
 // State is the reaction of one (video, user). Version 0 means that there is
 // neither a row nor a tombstone.
 type State struct {

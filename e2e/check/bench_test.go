@@ -52,7 +52,7 @@ func randomHistory(keys, clients, opsPerKey, unknownOneIn int) []workload.Op {
 				takesEffect = rng.IntN(2) == 0
 				op.Outcome = workload.Unknown
 			}
-			if s.offset++; takesEffect {
+			if s.clock++; takesEffect {
 				outcome, result := s.apply(op)
 				if op.Outcome != workload.Unknown {
 					op.Outcome, op.Result = outcome, result

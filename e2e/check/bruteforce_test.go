@@ -17,7 +17,7 @@ import (
 type bruteForce struct {
 	ops             []workload.Op
 	tombstonesSwept bool
-	maxOffset       int64 // a new row with a higher version cannot match any result
+	maxClock        int64 // a new row with a higher version cannot match any result
 }
 
 // searchState is the state of the brute-force search after it has put some of the operations in order.
@@ -32,7 +32,7 @@ func hasLinearization(ops []workload.Op, o Options) bool {
 	for _, op := range ops {
 		if op.Outcome != workload.Failed && (op.Kind != workload.Get || op.Outcome == workload.OK) {
 			b.ops = append(b.ops, op)
-			b.maxOffset = max(b.maxOffset, op.Result.Version+1)
+			b.maxClock = max(b.maxClock, op.Result.Version+1)
 		}
 	}
 	state := searchState{referenceRegister: referenceRegister{records: map[string]storedResult{}}}
@@ -94,9 +94,9 @@ func (b *bruteForce) nextStates(state searchState, op workload.Op) []searchState
 			all = append(all, start)
 			continue
 		}
-		for offset := start.maxVersion + 1; offset <= max(b.maxOffset, start.maxVersion+1); offset++ {
+		for clock := start.maxVersion + 1; clock <= max(b.maxClock, start.maxVersion+1); clock++ {
 			next := start
-			next.records, next.offset = maps.Clone(start.records), offset
+			next.records, next.clock = maps.Clone(start.records), clock
 			outcome, result := next.apply(op)
 			next.maxVersion = max(next.maxVersion, next.version)
 			switch {

@@ -18,6 +18,7 @@ type Change struct {
 	Previous, Next storage.Reaction
 	Version        int64
 	CounterSlot    storage.Slot
+	Began          int64 // the start of the change's transaction, in microseconds since 1970
 }
 
 // Row is one reaction row or tombstone.
@@ -159,10 +160,10 @@ func (r *replayer) checkTransition(c Change) {
 }
 
 // hasValidVersion reports whether a change has the right version, given the key's row before the change.
-// An update increments the row's version. An insert uses the change's offset as the version.
+// An update increments the row's version. An insert uses the start of its transaction as the version.
 func hasValidVersion(c Change, before Row) bool {
 	isUpdate := before.Version > 0 && c.Version == before.Version+1
-	isInsert := before.Reaction == storage.None && c.Version == c.Offset && c.Version > before.Version
+	isInsert := before.Reaction == storage.None && c.Version == c.Began && c.Version > before.Version
 	return isUpdate || isInsert
 }
 

@@ -14,11 +14,11 @@ import (
 )
 
 // referenceRegister is a second, independent implementation of one key's state. Unlike the model,
-// it is deterministic: it knows the log offsets, and applies each operation at one fixed instant.
+// it is deterministic: it knows the database's clock, and applies each operation at one fixed instant.
 type referenceRegister struct {
 	reaction      storage.Reaction
 	version       int64
-	offset        int64 // the slot's log offset, which writes to other keys also advance
+	clock         int64 // the database's clock, which gives a new row its version
 	records       map[string]storedResult
 	videoDisabled bool
 }
@@ -43,7 +43,7 @@ func drawHistory(t *rapid.T, o *Options, maxOps int) []workload.Op {
 	disabled := drawStateChanges(t, o, len(ops))
 	s := referenceRegister{records: map[string]storedResult{}}
 	for i := range ops {
-		s.offset += int64(rapid.IntRange(1, 3).Draw(t, "offsets used by other keys"))
+		s.clock += int64(rapid.IntRange(1, 3).Draw(t, "clock ticks"))
 		if o.TombstonesSwept && s.reaction == storage.None && rapid.Bool().Draw(t, "sweep") {
 			s.version = 0
 		}
@@ -130,9 +130,9 @@ func (r *referenceRegister) apply(op workload.Op) (workload.Outcome, workload.Re
 	if result.Changed {
 		r.version++
 		if r.version == 1 {
-			r.version = r.offset
+			r.version = r.clock
 		}
-		r.offset = max(r.offset, r.version)
+		r.clock = max(r.clock, r.version)
 	}
 	r.reaction, result.Version = op.Desired, r.version
 	if op.IdempotencyKey != "" {

@@ -9,7 +9,7 @@ import (
 	"likewise/storage"
 )
 
-// version is a row's version in the model. The database derives a new row's version from a log offset, which the
+// version is a row's version in the model. The database derives a new row's version from its clock, which the
 // model cannot predict. So the model represents a new row's version by a variable, a placeholder for an unknown
 // number. The variable gets its value when an operation returns the row's version.
 type version struct {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,11 +91,12 @@ func (db database) fill(tb testing.TB, first, last, n int, age time.Duration) {
 		  FROM heads, generate_series(next_offset - $3, next_offset - 1) AS o ORDER BY o, heads.slot`, first, last, n, age)
 }
 
-// offsets returns the offsets of changes that fill wrote, by slot.
+// offsets returns the offsets of changes, by video. A change's id has the form slot-offset-attempt.
 func offsets(changes []Change) map[storage.VideoID][]int64 {
 	bySlot := map[storage.VideoID][]int64{}
 	for _, c := range changes {
-		bySlot[c.Video] = append(bySlot[c.Video], c.Version)
+		offset, _ := strconv.ParseInt(strings.Split(c.ID, "-")[1], 10, 64)
+		bySlot[c.Video] = append(bySlot[c.Video], offset)
 	}
 	return bySlot
 }
@@ -131,10 +134,12 @@ func TestListReturnsWrittenChanges(t *testing.T) { // R27
 	storagetest.Write(t, db.store, "cat", "a!2Fb", storage.Dislike)
 	late := db.page(t, from(Now))
 	set.Cause = storage.CauseImport
-	_, err := db.store.Set(t.Context(), set)
+	liked, err := db.store.Set(t.Context(), set)
 	require.NoError(t, err)
 
-	want := Change{Video: "cat", User: "a!2Fb", Previous: storage.Dislike, Reaction: storage.Like, Version: 2, Cause: storage.CauseImport}
+	want := Change{
+		Video: "cat", User: "a!2Fb", Previous: storage.Dislike, Reaction: storage.Like, Version: liked.Version, Cause: storage.CauseImport,
+	}
 	require.NoError(t, db.conn.QueryRow(t.Context(), "SELECT slot || '-2-' || left(attempt_id::TEXT, 8), changed_at FROM changes WHERE log_offset = 2").Scan(&want.ID, &want.Time))
 	require.Equal(t, []Change{want}, db.page(t, after(late)).Changes)
 	for _, page := range empty {

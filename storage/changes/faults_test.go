@@ -34,7 +34,7 @@ func TestCursorAfterPgRestoreAndRestart(t *testing.T) { // R27, R46
 	})
 
 	page := db.page(t, from(Oldest))
-	version := db.changeBob(t, 1)
+	offset := db.changeBob(t, 1)
 	require.NoError(t, server.Restart(t.Context()))
 	var next Page
 	wait.Until(t, "the reader has a new connection", func() bool {
@@ -43,5 +43,5 @@ func TestCursorAfterPgRestoreAndRestart(t *testing.T) { // R27, R46
 		return !unavailable
 	})
 	require.NoError(t, err)
-	require.Equal(t, []int64{version}, offsets(next.Changes)["cat"])
+	require.Equal(t, []int64{offset}, offsets(next.Changes)["cat"])
 }

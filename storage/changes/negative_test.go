@@ -19,5 +19,5 @@ func TestNegativeWithoutAttemptIDReaderSkipsChangesAfterRestore(t *testing.T) {
 	page := db.page(t, from(Oldest))
 	restore()
 	db.changeBob(t, 3)
-	require.Equal(t, []int64{3}, offsets(db.page(t, after(page)).Changes)["cat"], "the new versions 1 and 2 are skipped without an error")
+	require.Equal(t, []int64{3}, offsets(db.page(t, after(page)).Changes)["cat"], "the new offsets 1 and 2 are skipped without an error")
 }

@@ -25,16 +25,16 @@ func (db database) copyTables(t *testing.T) (restore func()) {
 	return func() { storagetest.Exec(t, db.conn, restoreSQL) }
 }
 
-// changeBob changes one user's reaction n times, and returns the last version.
+// changeBob changes one user's reaction n times, and returns the last change's offset.
 func (db database) changeBob(t *testing.T, n int) int64 {
 	t.Helper()
 	state, err := db.store.Get(t.Context(), storagetest.Set("cat", "bob", 0).Slot, "cat", "bob")
 	require.NoError(t, err)
 	for range n {
 		state.Reaction = (state.Reaction + 1) % 3
-		state.Version = storagetest.Write(t, db.store, "cat", "bob", state.Reaction).Version
+		storagetest.Write(t, db.store, "cat", "bob", state.Reaction)
 	}
-	return state.Version
+	return storagetest.Number(t, db.conn, "SELECT max(log_offset) FROM changes")
 }
 
 // checkRestores restores a backup that lacks two changes and a sweep, and checks the cursors of four readers.
@@ -49,16 +49,16 @@ func checkRestores(t *testing.T, db database, backup backupFunc) {
 	affected := map[string]Page{"read the lost changes": db.page(t, from(Oldest)), "started after the lost changes": db.page(t, from(Now))}
 	restore()
 
-	for version := int64(1); version <= 4; version = db.changeBob(t, 1) { // new writes reach the lost offsets, and pass them
+	for offset := int64(1); offset <= 4; offset = db.changeBob(t, 1) { // new writes reach the lost offsets, and pass them
 		for name, page := range unaffected {
-			require.Equal(t, sequence(2, version), offsets(db.page(t, after(page)).Changes)["cat"], name)
+			require.Equal(t, sequence(2, offset), offsets(db.page(t, after(page)).Changes)["cat"], name)
 		}
 		for name, page := range affected {
 			_, err := db.List(t.Context(), after(page))
 			var rewound *storage.CursorRewoundError
-			require.ErrorAs(t, err, &rewound, "%s, at version %d", name, version)
+			require.ErrorAs(t, err, &rewound, "%s, at offset %d", name, offset)
 			require.True(t, page.AsOf.Equal(rewound.AsOf), name)
-			require.Subset(t, offsets(db.page(t, since(rewound.AsOf)).Changes)["cat"], sequence(2, version), name)
+			require.Subset(t, offsets(db.page(t, since(rewound.AsOf)).Changes)["cat"], sequence(2, offset), name)
 		}
 	}
 }

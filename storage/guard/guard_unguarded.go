@@ -15,6 +15,7 @@ var (
 	LockAlone        = InForce("lock-alone")
 	ExactHeads       = InForce("exact-heads")
 	Fences           = InForce("fences")
+	ClockVersion     = InForce("clock-version")
 	ShardOrder       = InForce("shard-order")
 	ForeignTables    = InForce("foreign-tables")
 	LookUp           = InForce("look-up")

@@ -233,7 +233,7 @@ func TestPreflightReportsProblems(t *testing.T) {
 		of, region string
 		want       string
 	}{
-		"a head read in another region":         {gatewayFault{match: "SELECT slot, next_offset, counts_async FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
+		"a head read in another region":         {gatewayFault{match: "SELECT slot, next_offset, counts_async, now() FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
 		"a head that is not locked":             {gatewayFault{match: "FROM public.slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
 		"a scan":                                {gatewayFault{match: "EXPLAIN SELECT coalesce(r.reaction", old: "equality:", new: "FULL SCAN"}, "read_own_reactions", "", `contains "FULL SCAN"`},
 		"a hash join":                           {gatewayFault{match: "UPDATE public.reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `contains "hash join"`},

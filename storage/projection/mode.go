@@ -98,7 +98,7 @@ func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mo
 // each change is counted by its write or by the background Projector, never by both.
 func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mode) error {
 	b, slots, isAsync := backlog{Slot: slot}, []storage.Slot{slot}, false
-	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync) })
+	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync, nil) })
 	tx.Queue("projection_try_cursor", slot).QueryRow(func(row pgx.Row) error {
 		err := row.Scan(&b.Cursor)
 		if errors.Is(err, pgx.ErrNoRows) {

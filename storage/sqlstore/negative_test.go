@@ -58,6 +58,11 @@ func TestNegativeCleanupWithoutGenerationRemovesALaterLike(t *testing.T) { //nol
 	require.NoError(t, lateCleanup(t))
 }
 
+func TestNegativeVersionsFromLogOffsetsRevealADislike(t *testing.T) { //nolint:paralleltest // switches a guard off
+	switchOff(t, &guard.ClockVersion)
+	require.Equal(t, []string{"bob"}, spyOnSlots(t))
+}
+
 // switchOff disables guards until the test ends. The test must not be parallel.
 func switchOff(t *testing.T, guards ...*bool) {
 	t.Helper()

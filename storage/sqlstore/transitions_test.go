@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -151,7 +152,8 @@ func (r *register) follow(t *rapid.T, write storage.Set, got storage.Result) {
 	case !got.Changed:
 		require.Equal(t, r.state.Version, got.Version)
 	case r.state.Version == 0:
-		require.Positive(t, got.Version)
+		require.WithinDuration(t, got.CommittedAt, time.UnixMicro(got.Version), time.Minute)
+		require.Less(t, got.Version, int64(1<<53))
 	default:
 		require.Equal(t, r.state.Version+1, got.Version)
 	}
@@ -183,4 +185,36 @@ func TestNoOpAndRepeatReturnOwnCounterShard(t *testing.T) {
 		require.NotNil(t, got.Shard)
 		require.EqualValues(t, 1, got.Shard.Likes)
 	}
+}
+
+func TestVersionsRevealNoWriteOfAnotherUser(t *testing.T) { // R18, R22
+	t.Parallel()
+	require.Empty(t, spyOnSlots(t))
+}
+
+// spyOnSlots attacks a site at which one member dislikes a post. It returns the members that the attacker names.
+// The attacker likes invented videos in each member's slot, before and after the dislike. If versions count a slot's
+// changes, a difference of two means that another user wrote in between.
+func spyOnSlots(t *testing.T) (named []string) {
+	store := open(t, storagetest.URL(t))
+	invented := 0
+	probe := func(member string) int64 {
+		for {
+			invented++
+			video := fmt.Sprint("invented-", invented)
+			if storagetest.Set(video, "spy", storage.Like).Slot == storagetest.Set("post", member, storage.Dislike).Slot {
+				return storagetest.Write(t, store, video, "spy", storage.Like).Version
+			}
+		}
+	}
+
+	before := map[string]int64{"ann": probe("ann"), "bob": probe("bob"), "eve": probe("eve")}
+	storagetest.Write(t, store, "post", "bob", storage.Dislike)
+
+	for member, version := range before {
+		if probe(member) == version+2 {
+			named = append(named, member)
+		}
+	}
+	return named
 }

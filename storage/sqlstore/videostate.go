@@ -96,7 +96,7 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	locked := 0
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Traits.Begin)
-	batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, nil, nil))
+	batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, nil, nil, nil))
 	if s.SQL.Traits.MayLoseLocks {
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}

@@ -26,6 +26,7 @@ func DryRunQueries(texts sqldb.Statements, slot storage.Slot, next int64) []*pgx
 		}
 	}
 	snap := snapshot{
+		began: time.Now(),
 		heads: map[storage.Slot]int64{slot: next}, videos: map[storage.VideoID]storage.VideoState{},
 		rows: map[key]*row{}, records: map[recordKey]idempotencyRecord{},
 	}

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
+	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async, now() FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
 
 	// lockAndReadSQL is deliberately wrong, to prove that tests detect the bug. It locks and reads in one
 	// statement, so at READ COMMITTED it returns rows from before its wait for the lock.
 	lockAndReadSQL = `
-SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot
+SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot, now()
   FROM slots AS s
   LEFT JOIN (unnest($2::INT8[], $3::TEXT[], $4::TEXT[]) AS q (slot, video_id, user_id)
        INNER JOIN reactions AS r ON r.slot = q.slot AND r.video_id = q.video_id AND r.user_id = q.user_id) ON r.slot = s.slot
@@ -41,7 +41,7 @@ UPDATE slots AS s SET next_offset = greatest(s.next_offset, u.next_offset)
  WHERE s.slot = u.slot`
 )
 
-func (snap snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+func (snap *snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
 	switch {
 	case !guard.LockAlone:
 		snap.queueLockAndRead(batch, texts, keys)
@@ -54,7 +54,7 @@ func (snap snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys l
 	}
 }
 
-func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+func (snap *snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
 	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
@@ -62,7 +62,8 @@ func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements, 
 	var video, user *string
 	var reaction *storage.Reaction
 	var version, counterSlot *int64
-	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(sqldb.ForEach([]any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot}, func() {
+	columns := []any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot, &snap.began}
+	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(sqldb.ForEach(columns, func() {
 		snap.heads[storage.Slot(slot)] = offset
 		if video != nil {
 			snap.rows[key{storage.Slot(slot), storage.VideoID(*video), storage.UserID(*user)}] = &row{
@@ -86,4 +87,13 @@ func fenced(s sqldb.Statements, name sqldb.Statement) string {
 		"insert_changes":   s["insert_changes"] + " ON CONFLICT (slot, log_offset) DO NOTHING",
 		"advance_heads":    unfencedHeadsSQL,
 	}[name]
+}
+
+// firstVersion returns the version of a new reaction row. While guard.ClockVersion is off, the version is the slot's
+// next log offset, which reveals other users' writes.
+func (snap *snapshot) firstVersion(slot storage.Slot) int64 {
+	if !guard.ClockVersion {
+		return snap.heads[slot]
+	}
+	return snap.began.UnixMicro()
 }

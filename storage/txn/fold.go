@@ -47,6 +47,7 @@ type idempotencyRecord struct {
 
 // snapshot holds the data that a write transaction read after locking its slots against other writers.
 type snapshot struct {
+	began       time.Time              // the start of the transaction, on the database's clock
 	identity    string                 // identifies the database; changes when it may have lost writes
 	heads       map[storage.Slot]int64 // next offset in each slot's change log
 	async       map[storage.Slot]bool  // slots whose counts a background job updates after the write
@@ -256,7 +257,7 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 		r.counterSlot = counterSlot(set.Video, set.Slot)
 	}
 	if r.Version == 0 {
-		r.Version = offset // the log offset exceeds every version of an earlier, deleted row of this reaction
+		r.Version = snap.firstVersion(set.Slot)
 	} else {
 		r.Version++
 	}

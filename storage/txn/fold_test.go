@@ -2,6 +2,7 @@ package txn
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -12,6 +13,7 @@ import (
 
 func emptySnapshot(next int64) snapshot {
 	return snapshot{
+		began:   time.UnixMicro(1000),
 		heads:   map[storage.Slot]int64{1: next, 2: next},
 		videos:  map[storage.VideoID]storage.VideoState{},
 		rows:    map[key]*row{},
@@ -30,10 +32,10 @@ func TestFold(t *testing.T) {
 		return s
 	}
 
-	t.Run("a new row's version is the offset of its first change", func(t *testing.T) { // R22
+	t.Run("a new row's version is the start of its transaction", func(t *testing.T) { // R22
 		t.Parallel()
 		p := fold([]storage.Set{like}, allWaiting, emptySnapshot(41), ownSlot)
-		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 41, Changed: true, Used: storage.Usage{Reaction: true, Video: true}}, p.Replies[0].Result)
+		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 1000, Changed: true, Used: storage.Usage{Reaction: true, Video: true}}, p.Replies[0].Result)
 		require.Equal(t, map[storage.Slot]int64{1: 42}, p.next)
 	})
 
@@ -42,7 +44,7 @@ func TestFold(t *testing.T) {
 		p := fold([]storage.Set{like, like, like}, allWaiting, emptySnapshot(1), ownSlot)
 		require.Len(t, p.Changes, 1)
 		require.Equal(t, storage.Tally{Likes: 1}, p.deltas[storage.ShardKey{Video: "cat", Slot: 1}])
-		require.Equal(t, storage.Result{Previous: storage.Like, Reaction: storage.Like, Version: 1}, p.Replies[2].Result)
+		require.Equal(t, storage.Result{Previous: storage.Like, Reaction: storage.Like, Version: 1000}, p.Replies[2].Result)
 	})
 
 	t.Run("a switch stays in the counter shard of the like", func(t *testing.T) { // R31
@@ -71,11 +73,11 @@ func TestFold(t *testing.T) {
 		p := fold([]storage.Set{
 			with(func(s *storage.Set) { s.ExpectedVersion = new(int64(0)) }),
 			with(func(s *storage.Set) { s.ExpectedVersion = new(int64(0)); s.Desired = storage.Dislike }),
-			with(func(s *storage.Set) { s.ExpectedVersion = new(int64(7)); s.Desired = storage.Dislike }),
+			with(func(s *storage.Set) { s.ExpectedVersion = new(int64(1000)); s.Desired = storage.Dislike }),
 		}, allWaiting, emptySnapshot(7), ownSlot)
 		require.True(t, p.Replies[0].Result.Changed)
-		require.Equal(t, &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 7}}, p.Replies[1].Err)
-		require.Equal(t, int64(8), p.Replies[2].Result.Version)
+		require.Equal(t, &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 1000}}, p.Replies[1].Err)
+		require.Equal(t, int64(1001), p.Replies[2].Result.Version)
 	})
 
 	t.Run("version 0 matches a tombstone as well as a missing row", func(t *testing.T) { // R10

@@ -35,7 +35,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	batch.Queue(a.db.SQL.Traits.Begin)
 	texts, placement := a.db.SQL.ForSlots(slots...)
 	if guard.LookUpUnderLock {
-		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
+		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil, nil))
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}
 	batch.Queue(texts["read_attempts"], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))

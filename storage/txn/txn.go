@@ -172,10 +172,10 @@ func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqld
 	return snap, nil
 }
 
-func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) {
+func (snap *snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) {
 	var slot, offset int64
 	var async bool
-	batch.Queue(text, keys.slots).Query(sqldb.ForEach([]any{&slot, &offset, &async}, func() {
+	batch.Queue(text, keys.slots).Query(sqldb.ForEach([]any{&slot, &offset, &async, &snap.began}, func() {
 		snap.heads[storage.Slot(slot)] = offset
 		if async {
 			snap.async[storage.Slot(slot)] = true
@@ -183,7 +183,7 @@ func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) 
 	}))
 }
 
-func (snap snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+func (snap *snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
 	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
@@ -196,7 +196,7 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys l
 	batch.Queue(texts["read_reactions"], keyArgs(keys.keys)...).Query(snap.readRows)
 }
 
-func (snap snapshot) readRows(rows pgx.Rows) error {
+func (snap *snapshot) readRows(rows pgx.Rows) error {
 	var k key
 	var r row
 	_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot, &r.updatedAt}, func() error {
@@ -208,7 +208,7 @@ func (snap snapshot) readRows(rows pgx.Rows) error {
 	return err
 }
 
-func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+func (snap *snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
 	var k recordKey
 	var hash []byte
 	var r storage.Result

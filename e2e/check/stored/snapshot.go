@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -68,11 +69,15 @@ func readLog(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, snap *
 		return err
 	}
 	var c check.Change
-	return forEachRow(ctx, tx, `SELECT slot, log_offset, video_id, user_id, previous, next, version, counter_slot
+	var began time.Time
+	return forEachRow(ctx, tx, `SELECT slot, log_offset, video_id, user_id, previous, next, version, counter_slot, changed_at
 		FROM `+table+` JOIN unnest($1::INT8[], $2::INT8[]) AS s (slot, first) USING (slot)
 		WHERE log_offset >= first ORDER BY slot, log_offset`, []any{slots, offsets},
-		[]any{&c.Slot, &c.Offset, &c.Key.Video, &c.Key.User, &c.Previous, &c.Next, &c.Version, &c.CounterSlot},
-		func() { snap.Changes = append(snap.Changes, c) })
+		[]any{&c.Slot, &c.Offset, &c.Key.Video, &c.Key.User, &c.Previous, &c.Next, &c.Version, &c.CounterSlot, &began},
+		func() {
+			c.Began = began.UnixMicro()
+			snap.Changes = append(snap.Changes, c)
+		})
 }
 
 // readVideos adds the reactions, counter shards and repairs to snap, for videos whose names begin with prefix.

@@ -112,7 +112,7 @@ func (c *Cluster) start(options Options) {
 		// Tombstones and change log entries expire quickly, so that scenarios also exercise the jobs that delete them.
 		// Idempotency keys last longer than a scenario, because a node must recognize any request that a client
 		// repeats.
-		Env:          []string{"LIKEWISE_TOMBSTONE_LIFETIME=5s", "LIKEWISE_CHANGES_RETENTION=40s", "LIKEWISE_IDEMPOTENCY_LIFETIME=3m"},
+		Env:          []string{"LIKEWISE_TOMBSTONE_LIFETIME=10s", "LIKEWISE_CHANGES_RETENTION=40s", "LIKEWISE_IDEMPOTENCY_LIFETIME=3m"},
 		StartTimeout: 90 * time.Second,
 	}
 	if config.ConfigureNodes != nil {

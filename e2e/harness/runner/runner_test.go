@@ -137,8 +137,10 @@ func TestChangeLogVerifierDetectsGapsAndBadChanges(t *testing.T) {
 		for offset := range head {
 			if video, ok := videos[offset]; ok {
 				key := workload.Key{Video: video, User: "alice"}
-				s.Changes = append(s.Changes, check.Change{Slot: slot, Offset: offset, Key: key, Next: storage.Like, Version: offset, CounterSlot: slot})
-				s.Rows = append(s.Rows, check.Row{Slot: slot, Key: key, Reaction: storage.Like, Version: offset, CounterSlot: slot})
+				s.Changes = append(s.Changes, check.Change{
+					Slot: slot, Offset: offset, Key: key, Next: storage.Like, Version: 7, CounterSlot: slot, Began: 7,
+				})
+				s.Rows = append(s.Rows, check.Row{Slot: slot, Key: key, Reaction: storage.Like, Version: 7, CounterSlot: slot})
 				s.Shards[check.ShardKey{Video: video, Slot: slot}] = storage.Tally{Likes: 1}
 			}
 		}

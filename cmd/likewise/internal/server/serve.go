@@ -18,6 +18,7 @@ import (
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/routing/membership"
+	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
@@ -103,8 +104,8 @@ func (c *Serve) checkRetention() error {
 		return nil
 	case c.ChangesRetention < minimum:
 		return cli.FlagErrorf("changes-retention", "want at least %s (--max-deadline plus 10s), because a node looks up a write with an unknown outcome in the change log", minimum)
-	case c.TombstoneLifetime < time.Second:
-		return cli.FlagErrorf("tombstone-lifetime", "want at least 1s, have %s", c.TombstoneLifetime)
+	case c.TombstoneLifetime < storage.MinTombstoneLifetime:
+		return cli.FlagErrorf("tombstone-lifetime", "want at least %s, have %s", storage.MinTombstoneLifetime, c.TombstoneLifetime)
 	default:
 		return nil
 	}
