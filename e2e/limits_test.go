@@ -25,7 +25,7 @@ const reactionBurst, reactionsPerSecond = 50, 10
 
 // R54: one user writes through all nodes at once. Each node enforces the rate limit separately, so the user can exceed
 // the limit, but at most by a factor equal to the number of nodes. A user who has reached the limit can still undo a
-// reaction, switch between like and dislike, and repeat the current reaction. Other users are not affected.
+// reaction, and repeat the current reaction. Other users are not affected.
 func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{NodesPerRegion: storagetest.Size(1, 2), DefaultLimits: true})
@@ -42,7 +42,7 @@ func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 			require.True(t, user.set(0, "liked", like))
 			stop := user.flood(storagetest.Size(12, 6), tc.video) // a node delays each refusal, so more callers end the test sooner
 			wait.Until(t, "the limit has refused many likes", func() bool {
-				require.True(t, user.set(i/2, "liked", like+likewisev1.Reaction(i/2%2)), "the limit refused a switch or a no-op")
+				require.True(t, user.set(i, "liked", like), "the limit refused a no-op")
 				require.True(t, newLimitedUser(t, c).set(i, "cat", like), "the limit refused another user")
 				i++
 				return i >= 4 && user.refused.Load() >= storagetest.Size[int64](60, 1000)

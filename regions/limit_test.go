@@ -47,7 +47,7 @@ func TestLimitErrorRetryTimeFollowsRateThatHomeNodeAllows(t *testing.T) {
 		}
 		var err error
 		for range 51 {
-			_, err = c.front.limiter.Receive(t.Context(), storage.Set{Video: "cat", User: c.user, Desired: storage.Like}, c.home.peerDeps().Store.Set)
+			_, err = c.front.limiter.Receive(t.Context(), "", storage.Set{Video: "cat", User: c.user, Desired: storage.Like}, c.home.peerDeps().Store.Set)
 		}
 		var over *storage.LimitError
 		require.ErrorAs(t, err, &over)

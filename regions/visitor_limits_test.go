@@ -13,27 +13,30 @@ import (
 	"likewise/storage"
 )
 
-// videoQuotaStore enforces the limit on how many new videos a client may react to. Unlike the real store, it counts
-// every write against that limit.
-type videoQuotaStore struct{ Store }
+// limitingStore enforces the limits on reactions. Unlike the real store, it counts
+// every write as a change.
+type limitingStore struct{ Store }
 
-func (s videoQuotaStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	if set.OverLimit.Video {
-		return storage.Result{}, &storage.LimitError{Limit: storage.LimitVideos}
+func (s limitingStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	if set.OverLimit.Reaction {
+		return storage.Result{}, &storage.LimitError{Limit: storage.LimitReactions}
 	}
 	result, err := s.Store.Set(ctx, set)
-	result.Used.Video = true
+	result.Used.Reaction = true
 	return result, err
 }
+
+// threeLikes is a daily quota whose full bucket admits three visitors' likes of the video "cat".
+const threeLikes = 800
 
 // R54, R61: one person collects 20 visitor tokens, and writes with all of them from one IPv6 /48.
 func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
-			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{Videos: 1, Visitors: 3}
+			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{NetworkBytes: threeLikes}
 			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-			deps.Store = videoQuotaStore{deps.Store}
+			deps.Store = limitingStore{deps.Store}
 		})
 		newVisitor := func() string {
 			token, err := n.auth.IssueVisitorToken("")
@@ -60,8 +63,8 @@ func TestVisitorsWithoutTrustedProxiesAreLimitedByConnectionAddress(t *testing.T
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
-			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{Videos: 1, Visitors: 3, Calls: 1}
-			deps.Store = videoQuotaStore{deps.Store}
+			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{NetworkBytes: threeLikes, Visitors: 3, Calls: 1}
+			deps.Store = limitingStore{deps.Store}
 		})
 		call := func(method, path, body string, header map[string]string) int {
 			return n.rest(t, restCall{Method: method, Path: path, Body: body, Header: header}).Status

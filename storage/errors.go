@@ -96,8 +96,8 @@ type Limit string
 // The rate limits and quotas that apply to each client.
 const (
 	LimitReactions     Limit = "reactions"
-	LimitVideos        Limit = "videos"
-	LimitKeys          Limit = "keys"
+	LimitBytes         Limit = "bytes"
+	LimitNetworkBytes  Limit = "network-bytes"
 	LimitErasures      Limit = "erasures"
 	LimitCalls         Limit = "calls"
 	LimitCacheMisses   Limit = "cache-misses"
@@ -107,7 +107,9 @@ const (
 
 // AllLimits lists every rate limit and quota that applies to a client.
 func AllLimits() []Limit {
-	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites, LimitVisitors}
+	return []Limit{
+		LimitReactions, LimitBytes, LimitNetworkBytes, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites, LimitVisitors,
+	}
 }
 
 // LimitError refuses a client that has exceeded a limit. Nothing was applied.
@@ -119,9 +121,9 @@ type LimitError struct {
 // Error returns a text that clients may read.
 func (e *LimitError) Error() string {
 	return fmt.Sprintf("limit '%s' exceeded, nothing was changed: %s", e.Limit, map[Limit]string{
-		LimitReactions:     "too many new reactions a second; retry later",
-		LimitVideos:        "too many new videos a day; retry later",
-		LimitKeys:          "too many idempotency keys a day; repeat the write without a key, or retry later",
+		LimitReactions:     "too many reactions a second; retry later",
+		LimitBytes:         "this user has stored too much data; retry later",
+		LimitNetworkBytes:  "the visitors of this network have stored too much data; sign in, or retry later",
 		LimitErasures:      "too many erasures; retry later",
 		LimitCalls:         "too many reads a second; retry later",
 		LimitCacheMisses:   "too many ids a second that are not cached; retry later",

@@ -40,18 +40,16 @@ type Set struct {
 	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
 	DryRun bool
 
-	// OverLimit marks the rate limits and quotas that the user has exhausted. The write fails with a
-	// LimitError only if it would count against an exhausted limit. An undo or a switch counts against none.
+	// OverLimit marks the parts that the client's limits forbid the write to store. A write that needs such a part
+	// fails with a LimitError. A write of NONE never fails: it succeeds without storing its idempotency key.
 	OverLimit Usage
 }
 
-// Usage says which of a user's rate limits and quotas a write counts against.
+// Usage names the parts of a write that count against a client's limits.
 type Usage struct {
-	// Reaction is the limit on new reactions: changes from NONE to LIKE or DISLIKE.
+	// Reaction is a change to LIKE or DISLIKE: a new reaction or a switch.
 	Reaction bool
-	// Video is the limit on new videos: reactions to a video for which the user has neither a row nor a tombstone.
-	Video bool
-	// Key is the quota on how many new idempotency keys a user may store per day.
+	// Key is a new idempotency key.
 	Key bool
 }
 
@@ -62,7 +60,7 @@ type Result struct {
 	Version  int64
 	Changed  bool
 
-	// Used marks the limits that the write counts against. A repeated idempotency key counts against none.
+	// Used marks the parts that the write stored. A repeat of an idempotency key stores nothing.
 	Used Usage
 
 	// CommittedAt is the database's clock, read after the commit. A count whose

@@ -37,7 +37,7 @@ func TestButtonInChromium(t *testing.T) {
 		return startNode(t, cluster.Config{DatabaseURL: databaseURL, Args: args})
 	}
 	public := start("--visitors")
-	private := start("--private-counts", "--limit-keys", "1")
+	private := start("--private-counts")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
 	hidden, off := start("--visitors", "--dislikes", "hidden"), start("--visitors", "--dislikes", "off")
 	claim := start("--jwt-user-claim", "oid")

@@ -51,6 +51,7 @@ func (b *bucket) take(n int, refill rate.Limit) bool {
 // bucket had too few tokens, none were taken, and [wait] is the time until the bucket has enough.
 type reservation struct {
 	takenFrom *bucket
+	tokens    int
 	wait      time.Duration
 }
 
@@ -67,7 +68,7 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 	found, refill := b.bucketOf(client), b.refill*rate.Limit(share)
 	tokens = min(tokens, b.size) // a full bucket allows any call
 	if found.take(tokens, refill) {
-		return reservation{takenFrom: found}
+		return reservation{takenFrom: found, tokens: tokens}
 	}
 	missing := max(0, float64(tokens)-found.tokens.Tokens())
 	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
@@ -92,12 +93,19 @@ func (b *buckets) bucketOf(client string) *bucket {
 	return found
 }
 
-// refundIfUnused puts back the token that was reserved for a write, if the write did not need it. A write with an
-// unknown outcome may have committed, so it gets no refund.
-//
-// A refund can give the client one token too many. That happens if the bucket became full while the write was running.
+// refundIfUnused puts back all reserved tokens, if the write did not need them.
 func (r reservation) refundIfUnused(used bool, err error) { //nolint:revive // used is a result, not a mode
-	if r.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
-		r.takenFrom.take(-1, r.takenFrom.tokens.Limit()) // a negative amount puts the token back
+	if !used {
+		r.refundExcess(0, err)
+	}
+}
+
+// refundExcess puts back the reserved tokens beyond the number that a write needed. A write with an unknown outcome may
+// have committed, so it gets no refund.
+//
+// A refund can give the client one write too many. That happens if the bucket became full while the write was running.
+func (r reservation) refundExcess(needed int, err error) {
+	if needed < r.tokens && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		r.takenFrom.take(needed-r.tokens, r.takenFrom.tokens.Limit()) // a negative amount puts tokens back
 	}
 }

@@ -2,12 +2,12 @@
 //
 // A client is a user, or else the network address that a request comes from: see [Proxies.Client].
 //
-// Each rate limit is a token bucket per client, in this node's memory. Normally a write costs one token from each
-// bucket that applies to it. Some writes are free, such as a repeated like, but only the database transaction can
-// recognize them. So a write is limited in three steps:
+// Each rate limit is a token bucket per client, in this node's memory. A write costs one token of a rate,
+// and its [StoredBytes] of a quota. Some writes are free, such as a repeated like, but only the database transaction
+// can recognize them. So a write is limited in three steps:
 //
 //  1. The Limiter takes the write's tokens in advance. It notes each empty bucket in storage.Set.OverLimit.
-//  2. The transaction refuses the write if the write needs a token from an empty bucket. An undo or a switch needs no token.
+//  2. The transaction refuses the write if the write needs a token from an empty bucket. An undo always passes.
 //  3. The Limiter refunds the tokens that the write did not need.
 package limits
 
@@ -36,24 +36,25 @@ const (
 
 // Config sets the limits of each client. A field with the value 0 turns its limit off.
 type Config struct {
-	// These limits are per second. [Reactions] counts new likes and dislikes, and [Calls] counts read requests.
+	// These limits are per second. [Reactions] counts changes to LIKE or DISLIKE, and [Calls] counts read requests.
 	// [CacheMisses] counts the videos whose data a request must read from the database.
 	Reactions, Calls, CacheMisses int
-	// These limits are per day. [Videos] counts the videos that a user reacts to for the first time. [Keys] counts new
-	// idempotency keys, and [Erasures] counts a user's requests to erase their own data.
-	Videos, Keys, Erasures int
+	// These limits are per day. [Bytes] counts the [StoredBytes] of one user, and [NetworkBytes] counts them for all
+	// visitors of one network. [Erasures] counts a user's requests to erase their own data.
+	Bytes, NetworkBytes, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
 	// Visitors is the number of visitors (browsers without an account) expected behind one IP address. The address's
-	// write rate limits are Visitors times those of one user. Each network may also register Visitors new visitors per
+	// rate of reactions is Visitors times that of one user. Each network may also register Visitors new visitors per
 	// hour.
 	Visitors int
 }
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
-	// A write is charged to its user. A visitor's write is also charged to the visitor's address.
-	users, addresses writeBuckets
+	// A write is charged to its user. A visitor's write is also charged to the visitor's network.
+	// Visitors have their own buckets, so that many visitor ids cannot evict, and thereby refill, a signed-in user's bucket.
+	users, visitors, networks writeBuckets
 
 	committedReactions, erasures, nodeErasures, calls, cacheMisses, newVisitors *buckets
 
@@ -82,12 +83,15 @@ const erasuresPerSecond = 2
 func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
 	perDay := func(n int) *buckets { return newBuckets(n, 24*time.Hour) }
-	forUsers := func(n int) writeBuckets {
-		return writeBuckets{reactions: perSecond(n * cfg.Reactions), videos: perDay(n * cfg.Videos), keys: perDay(n * cfg.Keys)}
-	}
+	quota := func(n int) *buckets { return newBuckets(n*quotaDays, quotaDays*24*time.Hour) }
+
 	l := &Limiter{
-		users: forUsers(1), addresses: forUsers(cfg.Visitors), committedReactions: perSecond(cfg.Reactions),
-		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
+		users:    writeBuckets{perSecond(cfg.Reactions), quota(cfg.Bytes), storage.LimitBytes},
+		visitors: writeBuckets{perSecond(cfg.Reactions), quota(cfg.Bytes), storage.LimitBytes},
+		networks: writeBuckets{perSecond(cfg.Visitors * cfg.Reactions), quota(cfg.NetworkBytes), storage.LimitNetworkBytes},
+
+		committedReactions: perSecond(cfg.Reactions),
+		calls:              perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		erasures: perDay(cfg.Erasures), newVisitors: newBuckets(cfg.Visitors, time.Hour),
 		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
 		receivingByAddress: newWaitingWrites(min(cfg.Visitors, maxWaitingVisitors) * cfg.WaitingWrites),
@@ -110,8 +114,20 @@ type SetFunc func(context.Context, storage.Set) (storage.Result, error)
 
 // Receive applies a user's write limits, and calls commit to store the write. It runs on the node that the client
 // called, which may differ from the node that commits the write.
-func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
-	result, err := l.users.charge(ctx, string(set.User), set, l.receiving, commit)
+//
+// network is the network of a visitor (a browser without an account), or "" for a signed-in user. A network's visitors
+// also share limits. Otherwise one person could escape the per-user limits by registering many visitor ids.
+func (l *Limiter) Receive(ctx context.Context, network string, set storage.Set, commit SetFunc) (storage.Result, error) {
+	own := l.users
+	next := commit
+	if network != "" {
+		own = l.visitors
+		next = func(ctx context.Context, set storage.Set) (storage.Result, error) {
+			return l.networks.charge(ctx, network, set, l.receivingByAddress, commit)
+		}
+	}
+
+	result, err := own.charge(ctx, string(set.User), set, l.receiving, next)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		return result, l.refuse(ctx, over.Limit, over.RetryAfter)
 	}
@@ -119,34 +135,46 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 }
 
 // writeBuckets holds the token buckets of the limits on writes.
-type writeBuckets struct{ reactions, videos, keys *buckets }
+type writeBuckets struct {
+	reactions, bytes *buckets
+	bytesLimit       storage.Limit // the name of [bytes] in a refusal
+}
 
 // charge takes a write's tokens from the client's buckets, calls commit, and refunds the tokens that the write did not
 // need. The parameter waiting limits the client's writes in flight. If an empty bucket causes a refusal, the error's
-// RetryAfter is at least the time until that bucket has a token.
+// RetryAfter is at least the time until that bucket has enough tokens.
 func (b writeBuckets) charge(ctx context.Context, client string, set storage.Set, waiting *waitingWrites, commit SetFunc) (storage.Result, error) {
-	var reaction, video, key reservation
-	if set.Desired != storage.None {
-		reaction, video = b.reactions.take(client, 1), b.videos.take(client, 1)
+	mayUse := storage.Usage{Reaction: set.Desired != storage.None, Key: set.IdempotencyKey != ""}
+
+	var reaction reservation
+	if mayUse.Reaction {
+		reaction = b.reactions.take(client, 1)
 	}
-	if set.IdempotencyKey != "" {
-		key = b.keys.take(client, 1)
+	if reaction.wait > 0 {
+		set.OverLimit.Reaction = true
 	}
-	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
-	set.OverLimit.Video = set.OverLimit.Video || video.wait > 0
-	set.OverLimit.Key = set.OverLimit.Key || key.wait > 0
+
+	bytes := b.bytes.take(client, StoredBytes(set, mayUse))
+	if bytes.wait > 0 {
+		set.OverLimit = mayUse
+	}
+
 	result, err := waiting.admit(ctx, client, set, commit)
+
 	reaction.refundIfUnused(result.Used.Reaction, err)
-	video.refundIfUnused(result.Used.Video, err)
-	key.refundIfUnused(result.Used.Key, err)
-	if over, ok := errors.AsType[*storage.LimitError](err); ok {
-		waits := map[storage.Limit]time.Duration{storage.LimitReactions: reaction.wait, storage.LimitVideos: video.wait, storage.LimitKeys: key.wait}
-		over.RetryAfter = max(over.RetryAfter, waits[over.Limit])
+	bytes.refundExcess(StoredBytes(set, result.Used), err)
+
+	if over, ok := errors.AsType[*storage.LimitError](err); ok && over.Limit != storage.LimitWaitingWrites {
+		over.RetryAfter = max(over.RetryAfter, reaction.wait, bytes.wait)
+		if bytes.wait > 0 {
+			over.Limit = b.bytesLimit // the transaction does not know which bucket was empty
+		}
 	}
+
 	return result, err
 }
 
-// Decide applies a user's limit on new reactions at the node that commits the write. Without this second check, a user
+// Decide applies a user's limit on reactions at the node that commits the write. Without this second check, a user
 // could multiply the allowed rate by calling several nodes.
 //
 // The parameter share is the fraction of the cluster's writes that this node commits. The node multiplies the

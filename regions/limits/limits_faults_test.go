@@ -21,7 +21,7 @@ func TestLimiterWithManyClientsBoundsMemoryAndStillLimitsAnAbuser(t *testing.T) 
 	for i := range storagetest.Size(maxClients*3/2, 10_000_000) {
 		client := strconv.Itoa(i)
 		for _, limit := range []*buckets{
-			l.users.reactions, l.users.videos, l.users.keys, l.addresses.reactions, l.addresses.videos, l.addresses.keys,
+			l.users.reactions, l.users.bytes, l.visitors.reactions, l.visitors.bytes, l.networks.reactions, l.networks.bytes,
 			l.committedReactions, l.erasures, l.calls, l.cacheMisses, l.newVisitors,
 		} {
 			limit.take(client, 1)

@@ -22,11 +22,14 @@ import (
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
 // defaults holds the default limits of the command "likewise serve".
-var defaults = Config{Reactions: 10, Videos: 2000, Keys: 5000, Erasures: 10, Calls: 200, CacheMisses: 1000, WaitingWrites: 32}
+var defaults = Config{Reactions: 10, Bytes: 3e6, NetworkBytes: 9.9e6, Erasures: 10, Calls: 200, CacheMisses: 1000, WaitingWrites: 32}
 
-// R54, R59
-func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.T) {
-	store, l := storagetest.Store(t), New(Config{Videos: 2, Keys: 2}, nil)
+// R9, R54, R59
+func TestByteQuotaChargesEveryWriteButAnUndo(t *testing.T) {
+	store := storagetest.Store(t)
+	keyedLike := StoredBytes(storage.Set{Video: "a", User: "ann", IdempotencyKey: "1"}, storage.Usage{Reaction: true, Key: true})
+	l := New(Config{Bytes: 3*keyedLike/quotaDays + 1}, nil) // three reactions and three keys
+
 	for i, step := range []struct {
 		video   string
 		desired storage.Reaction
@@ -34,27 +37,25 @@ func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.
 		refused storage.Limit
 	}{
 		{"a", storage.Like, "1", ""},
-		{"a", storage.Like, "1", ""},
-		{"a", storage.Dislike, "", ""},
-		{"b", storage.Like, "", ""},
-		{"c", storage.Like, "2", storage.LimitVideos},
-		{"a", storage.None, "3", ""},
+		{"a", storage.Like, "1", ""}, // a repeat is free
+		{"a", storage.Like, "2", ""}, // a no-op pays only for its key
+		{"a", storage.None, "3", ""}, // an undo pays only for its key
 		{"a", storage.Like, "", ""},
-		{"b", storage.Dislike, "4", ""},                // a switch beyond the quota of keys
-		{"b", storage.Dislike, "5", storage.LimitKeys}, // a no-op
-		{"b", storage.None, "6", ""},                   // an undo
-		{"b", storage.None, "7", storage.LimitKeys},
-		{"b", storage.Like, "8", storage.LimitKeys},
-		{"b", storage.Dislike, "4", ""}, // a repeat: a refusal would show that the switch stored no key
-		{"b", storage.None, "6", ""},
-		{"b", storage.Like, "", ""},
+		{"a", storage.Dislike, "", ""}, // the switch uses up the quota
+		{"a", storage.Like, "", storage.LimitBytes},
+		{"b", storage.Like, "", storage.LimitBytes},
+		{"a", storage.Dislike, "4", storage.LimitBytes},
+		{"a", storage.Dislike, "", ""},
+		{"a", storage.None, "5", ""},
+		{"a", storage.None, "5", ""},
+		{"a", storage.Like, "5", storage.LimitBytes}, // a KeyReusedError would show that the undo stored its key
 		{"a", storage.Like, "1", ""},
 	} {
 		set := storagetest.Set(step.video, "ann", step.desired)
 		set.IdempotencyKey = step.key
 		before, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
 		require.NoError(t, err)
-		_, err = l.Receive(t.Context(), set, store.Set)
+		_, err = l.Receive(t.Context(), "", set, store.Set)
 		if step.refused == "" {
 			require.NoError(t, err, "step %d", i)
 			continue
@@ -62,7 +63,7 @@ func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.
 		var over *storage.LimitError
 		require.ErrorAs(t, err, &over, "step %d", i)
 		require.Equal(t, step.refused, over.Limit)
-		require.InDelta(t, 12, over.RetryAfter.Hours(), 0.1)
+		require.Greater(t, over.RetryAfter, 20*time.Hour)
 		state, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
 		require.NoError(t, err)
 		require.Equal(t, before, state, "a refused write changes nothing")
@@ -96,7 +97,7 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 			for _, desired := range clicks {
 				set := storagetest.Set(fmt.Sprint("video-", i), "ann", desired)
 				set.IdempotencyKey = desired.String()
-				_, err := l.Receive(t.Context(), set, commit)
+				_, err := l.Receive(t.Context(), "", set, commit)
 				require.NoError(t, errors.Join(err, l.Read(t.Context(), "ann", 100)))
 				<-time.After(time.Second / 3)
 			}
@@ -111,7 +112,7 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 // were within the rate limit (storage.Set.OverLimit.Reaction is false). Every commit returns storage.ErrOutcomeUnknown.
 func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.Set, SetFunc) (storage.Result, error)) (n int) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(defaults, nil)
+		l := New(Config{Reactions: 10, Visitors: 3}, nil)
 		for range 200 {
 			_, _ = limit(l, t.Context(), storagetest.Set("cat", "ann", storage.Like), func(_ context.Context, set storage.Set) (storage.Result, error) {
 				if !set.OverLimit.Reaction {
@@ -122,6 +123,10 @@ func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.S
 		}
 	})
 	return n
+}
+
+func receiveFromUser(l *Limiter, ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) { //nolint:revive // as decideAlone
+	return l.Receive(ctx, "", set, commit)
 }
 
 // decideAlone calls Limiter.Decide as a single node would: the node commits all writes, so it allows the full rate.
@@ -156,8 +161,20 @@ func TestCommittingNodeAllowsFullBurstButOnlyAFractionOfTheRate(t *testing.T) {
 // R54: a write with an unknown outcome must count against the rate limit. If such writes were free, a client could
 // escape the limit by disconnecting before each reply.
 func TestWriteWithUnknownOutcomeCountsAgainstRateLimit(t *testing.T) {
-	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Receive))
+	require.Equal(t, 50, unmarkedOf200(t, receiveFromUser))
 	require.Equal(t, 50, unmarkedOf200(t, decideAlone))
+}
+
+// R59: a client that disconnects before each reply must still use up its quota.
+func TestByteQuotaChargesWriteWithUnknownOutcome(t *testing.T) {
+	l := New(Config{Bytes: 1}, nil)
+
+	for i := range 2 {
+		_, _ = l.Receive(t.Context(), "", storage.Set{Desired: storage.Like}, func(_ context.Context, set storage.Set) (storage.Result, error) {
+			require.Equal(t, i > 0, set.OverLimit.Reaction)
+			return storage.Result{}, storage.ErrOutcomeUnknown
+		})
+	}
 }
 
 // R59: one user sends 5,000 writes while the database is locked, and the write queue holds only 4,096. Another user's
@@ -168,18 +185,16 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		url := storagetest.URL(t)
 		store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
 		conn, l := storagetest.Conn(t, url), New(Config{WaitingWrites: limit}, nil)
-		send := l.Receive
+		send := receiveFromUser
 		if i == 1 { // the writes are forwarded by other nodes
-			send = func(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
-				return decideAlone(l, ctx, set, commit)
-			}
+			send = decideAlone
 		}
 		storagetest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 		var writes sync.WaitGroup
 		var limited, overloaded, othersFailed atomic.Int64
 		for range 5000 {
 			writes.Go(func() {
-				_, err := send(t.Context(), storagetest.Set("cat", "flooder", storage.Like), store.Set)
+				_, err := send(l, t.Context(), storagetest.Set("cat", "flooder", storage.Like), store.Set)
 				if _, ok := errors.AsType[*storage.LimitError](err); ok {
 					limited.Add(1)
 				} else if err != nil {
@@ -190,7 +205,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		wait.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
 		for i := range 8 {
 			writes.Go(func() {
-				if _, err := send(t.Context(), storagetest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
+				if _, err := send(l, t.Context(), storagetest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
 					othersFailed.Add(1)
 				}
 			})

@@ -14,11 +14,3 @@ func (l *Limiter) NewVisitor(ctx context.Context, network string) error {
 	}
 	return nil
 }
-
-// ReceiveFromVisitor is Receive for a write by a visitor (a browser without an account). It also applies the limits of
-// the visitor's IP address. Otherwise one person could escape the per-user limits by registering many visitor ids.
-func (l *Limiter) ReceiveFromVisitor(ctx context.Context, address string, set storage.Set, commit SetFunc) (storage.Result, error) {
-	return l.Receive(ctx, set, func(ctx context.Context, set storage.Set) (storage.Result, error) {
-		return l.addresses.charge(ctx, address, set, l.receivingByAddress, commit)
-	})
-}

@@ -164,14 +164,14 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	if imported := set.ImportedTime; imported.Unix() > 0 && r.Reaction != storage.None && !imported.Equal(r.updatedAt) {
 		r.updatedAt, p.rows[keyOf(set)] = imported, r
 	}
-	isNew := r.Reaction == storage.None && set.Desired != storage.None
-	used := storage.Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
-	undoOrSwitch := r.Reaction != storage.None && set.Desired != r.Reaction // passes every limit: a user can always take a reaction back
-	if limit := exceededLimit(used, set.OverLimit); limit != "" && !undoOrSwitch {
-		return Reply{Err: &storage.LimitError{Limit: limit}}
+
+	used, err := checkLimits(set, r.Reaction)
+	if err != nil {
+		return Reply{Err: err}
 	}
+
 	v := p.applyTransition(set, r, snap, counterSlot)
-	if set.IdempotencyKey != "" {
+	if used.Key {
 		p.records[recordKeyOf(set)] = idempotencyRecord{hash: requestHash(set), result: v.Result}
 	}
 	v.Result.Used = used
@@ -200,17 +200,19 @@ func (r *row) winsAgainst(set storage.Set) bool {
 	return r.updatedAt.IsZero() || !r.updatedAt.Before(cmp.Or(set.ReplaceBefore, set.ImportedTime))
 }
 
-// exceededLimit returns a limit that a write would use (u) but that is already exhausted, or "".
-func exceededLimit(u storage.Usage, exhausted storage.Usage) storage.Limit {
+// checkLimits returns the parts that a write will store, or a *storage.LimitError if set.OverLimit forbids one of them.
+func checkLimits(set storage.Set, current storage.Reaction) (storage.Usage, error) {
+	used := storage.Usage{Reaction: set.Desired != current, Key: set.IdempotencyKey != ""}
+
 	switch {
-	case u.Video && exhausted.Video:
-		return storage.LimitVideos
-	case u.Key && exhausted.Key:
-		return storage.LimitKeys
-	case u.Reaction && exhausted.Reaction:
-		return storage.LimitReactions
+	case set.Desired == storage.None: // an undo always passes, and so does its retry
+		return storage.Usage{Key: used.Key && !set.OverLimit.Key}, nil
+	case used.Key && set.OverLimit.Key:
+		return storage.Usage{}, &storage.LimitError{Limit: storage.LimitBytes}
+	case used.Reaction && set.OverLimit.Reaction:
+		return storage.Usage{}, &storage.LimitError{Limit: storage.LimitReactions}
 	default:
-		return ""
+		return used, nil
 	}
 }
 

@@ -35,7 +35,7 @@ func TestFold(t *testing.T) {
 	t.Run("a new row's version is the start of its transaction", func(t *testing.T) { // R22
 		t.Parallel()
 		p := fold([]storage.Set{like}, allWaiting, emptySnapshot(41), ownSlot)
-		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 1000, Changed: true, Used: storage.Usage{Reaction: true, Video: true}}, p.Replies[0].Result)
+		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 1000, Changed: true, Used: storage.Usage{Reaction: true}}, p.Replies[0].Result)
 		require.Equal(t, map[storage.Slot]int64{1: 42}, p.next)
 	})
 

@@ -154,9 +154,10 @@ func (c *Cluster) environment(databaseURL string) []string {
 		env = append(env, "LIKEWISE_JWT_SECRET="+c.config.JWTSecret)
 	}
 	if !c.config.DefaultLimits {
-		for _, limit := range []string{"REACTIONS", "VIDEOS", "KEYS", "CALLS", "CACHE_MISSES", "WAITING_WRITES"} {
+		for _, limit := range []string{"REACTIONS", "CALLS", "CACHE_MISSES", "WAITING_WRITES"} {
 			env = append(env, "LIKEWISE_LIMIT_"+limit+"=100000000")
 		}
+		env = append(env, "LIKEWISE_LIMIT_BYTES=1000000000000", "LIKEWISE_LIMIT_NETWORK_BYTES=1000000000000")
 	}
 	return append(env, c.config.Env...)
 }

@@ -26,7 +26,7 @@ export interface WriteReply {
   previousReaction?: string;
 }
 
-/** One click. All its attempts have the same user and idempotency key. Beyond the quota of keys, they have no key. */
+/** One click. All its attempts have the same user and idempotency key. */
 export interface Intent {
   reaction: Reaction;
   key: string;

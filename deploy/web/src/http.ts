@@ -5,7 +5,7 @@ const maxBackoff = 60_000;
 
 /** A reply with an error status. */
 export class StatusError extends Error {
-  constructor(readonly status: number, message: string, readonly retryAfter = 0, readonly limit = '') {
+  constructor(readonly status: number, message: string, readonly retryAfter = 0) {
     super(message);
   }
 }
@@ -62,7 +62,7 @@ export async function open(url: string, init: RequestInit): Promise<Response> {
   if (response.ok) return response;
   const problem = await response.json().catch(() => null);
   const retryAfter = Number(response.headers.get('Retry-After')) * 1000 || 0;
-  throw new StatusError(response.status, problem?.detail ?? `HTTP status ${response.status}`, retryAfter, problem?.limit);
+  throw new StatusError(response.status, problem?.detail ?? `HTTP status ${response.status}`, retryAfter);
 }
 
 /** Returns the body of the reply. */

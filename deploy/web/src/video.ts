@@ -242,9 +242,8 @@ export class VideoState implements Video {
       try {
         return await this.#attempt(intent, signal);
       } catch (error) {
-        const { limit, retryAfter = 0 } = error as Partial<StatusError>;
-        if (limit === 'keys' && intent.attempts === 1) intent.key = ''; // no earlier attempt can still commit
-        else if (limit === 'videos' || retryAfter > maxRetryAfter || intent.dropped || signal.aborted) throw error;
+        const { retryAfter = 0 } = error as Partial<StatusError>;
+        if (retryAfter > maxRetryAfter || intent.dropped || signal.aborted) throw error;
         else if (!statusOf(error) && isOffline()) await abortable(untilOnline(), signal);
         else if (isTemporary(error) && ++failures < maxAttempts) await abortable(sleep(backoff(failures, error)), signal);
         else throw error;

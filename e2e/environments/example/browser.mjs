@@ -190,19 +190,6 @@ describe('like-button', { concurrency: 3 }, () => {
     await until(() => visit.streams.size, 1);
   });
 
-  scenario('beyond the quota of idempotency keys, an undo passes and a like is resent without a key', async (visit) => {
-    Object.assign(visit, { node: privateNode, expectedErrors: /status of (401|429)/ });
-    const page = await openReady(visit);
-    for (const state of ['1/0 like ready', '0/0 none ready']) {
-      await click(page, 'like');
-      await shows(page, state);
-    }
-    assert.equal(visit.count(/^POST.*votes/), 2);
-    await click(page, 'like');
-    await shows(page, '1/0 like ready');
-    assert.equal(visit.count(/^POST.*votes/), 4);
-  });
-
   scenario("a node with a stale cache shows the user's reaction from another node", async (visit) => {
     visit.node = staleNode;
     const page = await openReady(visit);

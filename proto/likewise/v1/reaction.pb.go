@@ -1945,8 +1945,8 @@ func (x *RetryAfter) GetDelay() *durationpb.Duration {
 // or quota. The call changed nothing.
 type LimitExceeded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The limit's name: "reactions", "videos", "keys", "erasures", "calls", "cache-misses", "visitors" or
-	// "waiting-writes". The operator sets each limit with the flag --limit-NAME.
+	// The limit's name: "reactions", "bytes", "network-bytes", "erasures", "calls", "cache-misses",
+	// "visitors" or "waiting-writes". The operator sets each limit with the flag --limit-NAME.
 	Limit string `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How long the client should wait before a retry, as in the detail RetryAfter.
 	RetryAfter    *durationpb.Duration `protobuf:"bytes,2,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`

@@ -23,9 +23,9 @@ var (
 
 // ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
 type ReactionService struct {
-	cfg          Config
-	videoIDs     *regexp.Regexp
-	setAsVisitor limits.SetFunc
+	cfg      Config
+	videoIDs *regexp.Regexp
+	route    limits.SetFunc // Router.Set, with a bound on visitors' writes
 	// hubs has one hub for each visibility in use. Streams without dislikes have their own hub, which never sees a
 	// dislike and so sends no event for it.
 	hubs map[visibility]*watch.Hub
@@ -35,7 +35,7 @@ type ReactionService struct {
 func NewReactionService(cfg Config) *ReactionService {
 	s := &ReactionService{cfg: cfg, videoIDs: regexp.MustCompile(cfg.VideoIDs)}
 	s.videoIDs.Longest() // "cat|cats" must match all of "cats"
-	s.setAsVisitor = limits.ShareWrites(visitorWrites, cfg.Router.Set)
+	s.route = limits.ShareWrites(visitorWrites, cfg.Router.Set)
 	s.addHubs()
 	return s
 }
@@ -116,12 +116,7 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if withCounts {
 		cache.Prefetch(set.Video)
 	}
-	var result storage.Result
-	if address == "" {
-		result, err = s.cfg.Limiter.Receive(ctx, set, s.cfg.Router.Set)
-	} else {
-		result, err = s.cfg.Limiter.ReceiveFromVisitor(ctx, address, set, s.setAsVisitor)
-	}
+	result, err := s.cfg.Limiter.Receive(ctx, address, set, s.route)
 	if err != nil {
 		return nil, err
 	}

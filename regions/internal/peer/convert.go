@@ -70,11 +70,11 @@ func setFromProto(item *peerv1.SetItem) (storage.Set, error) {
 }
 
 func usageToProto(u storage.Usage) *peerv1.Usage {
-	return &peerv1.Usage{Reaction: u.Reaction, Video: u.Video, Key: u.Key}
+	return &peerv1.Usage{Reaction: u.Reaction, Key: u.Key}
 }
 
 func usageFromProto(u *peerv1.Usage) storage.Usage {
-	return storage.Usage{Reaction: u.GetReaction(), Video: u.GetVideo(), Key: u.GetKey()}
+	return storage.Usage{Reaction: u.GetReaction(), Key: u.GetKey()}
 }
 
 func resultToProto(r storage.Result) *peerv1.SetResult {

@@ -13,7 +13,7 @@ import (
 
 func TestConvertSetRoundTrip(t *testing.T) {
 	t.Parallel()
-	for _, usage := range []storage.Usage{{}, {Reaction: true}, {Video: true}, {Key: true}} {
+	for _, usage := range []storage.Usage{{}, {Reaction: true}, {Key: true}} {
 		set := like("alice", "k1")
 		set.Desired, set.ExpectedVersion, set.OverLimit = storage.None, new(int64(0)), usage
 		got, err := setFromProto(setToProto(set, time.Second))

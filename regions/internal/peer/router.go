@@ -77,8 +77,7 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 		switch classify(err) {
 		case served:
 			if unknownErr != nil { // the earlier attempt may have counted against the user's limits
-				isNew := result.Changed && result.Previous == storage.None
-				result.Used = storage.Usage{Reaction: isNew, Video: isNew, Key: true}
+				result.Used = storage.Usage{Reaction: result.Changed, Key: true}
 			}
 			return result, nil
 		case rejected:
@@ -105,9 +104,11 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 }
 
 // mayRetry reports whether a write with an unknown outcome may be sent to another node. That is safe only if the
-// write has an idempotency key. Without a key, the first node could apply its copy late, and overwrite a newer
+// write stores an idempotency key. Without a key, the first node could apply its copy late, and overwrite a newer
 // reaction of the same user.
-func mayRetry(set storage.Set) bool { return set.IdempotencyKey != "" || !guard.RepeatKey }
+func mayRetry(set storage.Set) bool {
+	return set.IdempotencyKey != "" && !set.OverLimit.Key || !guard.RepeatKey
+}
 
 // rejectedAfterUnknown turns the rejection of a retried write into "outcome unknown". An earlier attempt may
 // have applied the write, so the rejection does not prove that nothing changed.

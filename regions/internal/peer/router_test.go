@@ -151,6 +151,12 @@ func TestSetWithoutKeyIsNotRetriedAfterLostReply(t *testing.T) {
 	}
 }
 
+// R9: an undo beyond the quota stores no key, so a late copy could remove a newer reaction.
+func TestSetWithUnstoredKeyIsNotRetried(t *testing.T) {
+	t.Parallel()
+	require.False(t, mayRetry(storage.Set{IdempotencyKey: "k1", OverLimit: storage.Usage{Key: true}}))
+}
+
 func TestSetWithKeyIsRetriedAfterLostReply(t *testing.T) {
 	t.Parallel()
 	for name, loseReply := range lostReplies {

@@ -47,7 +47,7 @@ func errorCases() map[string]errorCase {
 	unknown, soon, minute := &likewisev1.OutcomeUnknown{}, retryAfter(250*time.Millisecond), retryAfter(time.Minute)
 	deleted, disabled := &likewisev1.VideoNotActive{State: likewisev1.VideoState_DELETED}, &likewisev1.VideoNotActive{State: likewisev1.VideoState_DISABLED}
 	mismatch := &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Dislike, Version: 7}}
-	limit := &storage.LimitError{Limit: storage.LimitKeys, RetryAfter: time.Second}
+	limit := &storage.LimitError{Limit: storage.LimitBytes, RetryAfter: time.Second}
 	at := &timestamppb.Timestamp{Seconds: 7}
 	return map[string]errorCase{
 		"unsettled video state":      {&storage.UnsettledError{Cause: ErrTimeout}, unavailable, 503, "outcome-unknown", unknown},
@@ -63,7 +63,7 @@ func errorCases() map[string]errorCase {
 		"cursor expired":             {&storage.CursorExpiredError{Oldest: at.AsTime()}, connect.CodeOutOfRange, 410, "cursor-expired", &likewisev1.CursorExpired{OldestTime: at}},
 		"cursor rewound":             {&storage.CursorRewoundError{AsOf: at.AsTime()}, precondition, 409, "cursor-rewound", &likewisev1.CursorRewound{AsOf: at}},
 		"invalid cursor":             {storage.ErrInvalidCursor, connect.CodeInvalidArgument, 400, "invalid-request", nil},
-		"limit exceeded":             {limit, exhausted, 429, "limit-exceeded", &likewisev1.LimitExceeded{Limit: "keys", RetryAfter: durationpb.New(time.Second)}},
+		"limit exceeded":             {limit, exhausted, 429, "limit-exceeded", &likewisev1.LimitExceeded{Limit: "bytes", RetryAfter: durationpb.New(time.Second)}},
 		"overloaded":                 {&storage.OverloadedError{RetryAfter: time.Minute}, exhausted, 429, "overloaded", minute},
 		"database down":              {&storage.UnavailableError{RetryAfter: time.Minute, Cause: errDriver}, unavailable, 503, "unavailable", minute},
 		"database down too long":     {&storage.UnavailableError{Cause: ErrTimeout}, unavailable, 503, "unavailable", soon},

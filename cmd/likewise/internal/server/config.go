@@ -82,10 +82,7 @@ func (c *Serve) serverConfig() (regions.Config, error) {
 		Counts: regions.CountsConfig{
 			Videos: c.CountsVideos, RefreshAfter: c.CountsRefresh, MaxAge: orZero(c.CountsMaxAge), MaxStale: c.CountsMaxStale,
 		},
-		Limits: limits.Config{
-			Reactions: c.LimitReactions, Videos: c.LimitVideos, Keys: c.LimitKeys, Erasures: c.LimitErasures,
-			Calls: c.LimitCalls, CacheMisses: c.LimitCacheMisses, WaitingWrites: c.LimitWaitingWrites, Visitors: c.LimitVisitors,
-		},
+		Limits:         c.limitsConfig(),
 		TrustedProxies: proxies, WatchStreams: c.WatchStreams, WatchStreamsPerClient: c.WatchStreamsPerClient,
 	}, cmp.Or(httpErr, peersErr)
 }
@@ -221,5 +218,12 @@ func (c *Serve) checkClaims() error {
 		return cli.FlagErrorf("jwt-audience", "want either names or %q, have both", anyClaim)
 	default:
 		return nil
+	}
+}
+
+func (c *Serve) limitsConfig() limits.Config {
+	return limits.Config{
+		Reactions: c.LimitReactions, Bytes: c.LimitBytes, NetworkBytes: c.LimitNetworkBytes, Erasures: c.LimitErasures,
+		Calls: c.LimitCalls, CacheMisses: c.LimitCacheMisses, WaitingWrites: c.LimitWaitingWrites, Visitors: c.LimitVisitors,
 	}
 }

@@ -80,14 +80,14 @@ type Serve struct {
 
 	VideoIDs string `name:"video-ids" placeholder:"REGEXP" group:"Limits:" help:"Accept likes and dislikes only if the whole video id matches this regular expression. Default: every id."`
 
-	LimitReactions        int `default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many new likes and dislikes a second. 0 turns it off."`
-	LimitVideos           int `default:"2000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user to react to this many new videos a day. 0 turns it off."`
-	LimitKeys             int `default:"5000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many new idempotency keys a day. 0 turns it off."`
+	LimitReactions        int `default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many likes and dislikes a second. 0 turns it off."`
+	LimitBytes            int `default:"3000000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow each user to store this many bytes a day, and to save up for four days. A like takes about 2,000. 0 turns it off."`
+	LimitNetworkBytes     int `default:"9900000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow all visitors of a network to store this many bytes a day, and to save up for four days. 0 turns it off."`
 	LimitErasures         int `default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many erasure requests a day. 0 turns it off."`
 	LimitWaitingWrites    int `default:"32" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many writes in flight. 0 turns it off."`
 	LimitCalls            int `default:"200" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client this many reads a second. A client is a user, or with --trusted-proxies an address. 0 turns it off."`
 	LimitCacheMisses      int `default:"1000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client to load this many videos a second from the database. 0 turns it off."`
-	LimitVisitors         int `default:"50" zero:"" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each network this many new visitors an hour, and each address the writes of this many users. 0 turns it off."`
+	LimitVisitors         int `default:"50" zero:"" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each network this many new visitors an hour, and the write rate of this many users. 0 turns it off."`
 	WatchStreams          int `default:"20000" max:"1000000" placeholder:"N" group:"Limits:" help:"Keep at most this many streams of live counts open."`
 	WatchStreamsPerClient int `default:"100" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each client this many streams. A stream counts once for every 20 videos."`
 

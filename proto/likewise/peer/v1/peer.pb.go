@@ -104,8 +104,7 @@ type SetItem struct {
 	// How long the forwarding node waits for this write, in microseconds from the moment it sent the
 	// call.
 	TimeoutMicros int64 `protobuf:"varint,6,opt,name=timeout_micros,json=timeoutMicros,proto3" json:"timeout_micros,omitempty"`
-	// The limits that the user has exhausted at the forwarding node. The write fails if it would
-	// count against one of these limits.
+	// The parts that the limits of the forwarding node forbid this write to store.
 	OverLimit *Usage `protobuf:"bytes,7,opt,name=over_limit,json=overLimit,proto3" json:"over_limit,omitempty"`
 	// The forwarding node's span for this write, as a W3C traceparent. It is empty if tracing is off.
 	Traceparent   string `protobuf:"bytes,8,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -199,15 +198,13 @@ func (x *SetItem) GetTraceparent() string {
 	return ""
 }
 
-// Usage has one flag for each limit on a user's writes.
+// Usage names the parts of a write that count against a client's limits.
 type Usage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The limit "reactions" counts changes from NONE to LIKE or DISLIKE.
+	// A change to LIKE or DISLIKE.
 	Reaction bool `protobuf:"varint,1,opt,name=reaction,proto3" json:"reaction,omitempty"`
-	// The limit "videos" counts a user's first reaction to a video.
-	Video bool `protobuf:"varint,2,opt,name=video,proto3" json:"video,omitempty"`
-	// The limit "keys" counts stored idempotency keys.
-	Key           bool `protobuf:"varint,3,opt,name=key,proto3" json:"key,omitempty"`
+	// A new idempotency key.
+	Key           bool `protobuf:"varint,2,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,13 +242,6 @@ func (*Usage) Descriptor() ([]byte, []int) {
 func (x *Usage) GetReaction() bool {
 	if x != nil {
 		return x.Reaction
-	}
-	return false
-}
-
-func (x *Usage) GetVideo() bool {
-	if x != nil {
-		return x.Video
 	}
 	return false
 }
@@ -970,11 +960,10 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"over_limit\x18\a \x01(\v2\x17.likewise.peer.v1.UsageR\toverLimit\x12 \n" +
 	"\vtraceparent\x18\b \x01(\tR\vtraceparentB\x13\n" +
-	"\x11_expected_version\"K\n" +
+	"\x11_expected_version\"5\n" +
 	"\x05Usage\x12\x1a\n" +
-	"\breaction\x18\x01 \x01(\bR\breaction\x12\x14\n" +
-	"\x05video\x18\x02 \x01(\bR\x05video\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\bR\x03key\"H\n" +
+	"\breaction\x18\x01 \x01(\bR\breaction\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\bR\x03key\"H\n" +
 	"\x0fSetManyResponse\x125\n" +
 	"\aanswers\x18\x01 \x03(\v2\x1b.likewise.peer.v1.SetAnswerR\aanswers\"\x93\x01\n" +
 	"\tSetAnswer\x12\x14\n" +
