@@ -133,7 +133,7 @@ linters:
           allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/deadline, likewise/regions/internal/watch]
           deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
         regions-rows-3-and-4:
-          files: ["**/regions/internal/api/*.go", "**/regions/internal/gateway/*.go", "**/regions/internal/peer/*.go", "!$test"]
+          files: ["**/regions/internal/api/*.go", "**/regions/internal/gateway/*.go", "**/regions/internal/inflight/*.go", "**/regions/internal/peer/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/deadline, likewise/regions/internal/watch, likewise/regions/internal/rpc, likewise/regions/status, likewise/regions/web]
           deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]

@@ -10,6 +10,7 @@
 //	4  api         implements the services of likewise.v1
 //	3  gateway     turns HTTP requests of every protocol into RPCs
 //	   peer        forwards a reaction to its home node, and serves other nodes
+//	   inflight    bounds the memory of unfinished requests
 //	2  rpc         holds the interceptors and the error table
 //	1  auth        identifies the caller
 //	   limits      limits the rate of each client

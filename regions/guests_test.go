@@ -38,11 +38,11 @@ func TestGuestsLeaveRoomForSignedInUser(t *testing.T) {
 				cfg.Limits.Erasures = 10
 			})
 			running := make(chan struct{}, test.capacity)
-			query := func(context.Context) error {
+			query := func(ctx context.Context) error {
 				running <- struct{}{}
 				time.Sleep(latency)
 				<-running
-				return nil
+				return ctx.Err()
 			}
 			n.store.BeforeGet = query
 			n.store.BeforeCount = query

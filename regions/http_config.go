@@ -70,6 +70,7 @@ func (c HTTPConfig) tlsConfig(deps Deps) (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
+		NextProtos:     []string{"h2", "http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return source.Certificate(), nil },
 	}, nil
 }

@@ -20,6 +20,7 @@ func TestNegativeControls(t *testing.T) {
 		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
 		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestRouteWithPercentEncodedNameIsNotFound},
 		"guests without a bound":                      {[]*bool{&guard.SignedInShare}, TestGuestsLeaveRoomForSignedInUser},
+		"unfinished requests without a budget":        {[]*bool{&guard.RequestMemory}, TestSlowClientsLoseTheirOldestConnections},
 		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
 		"the development secret behind a proxy":       {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
 		"sampling forced without a token":             {[]*bool{&guard.TraceToken}, TestTraceparentNeedsTokenOfAnAccount},

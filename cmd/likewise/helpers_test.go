@@ -56,6 +56,7 @@ func (b *logBuffer) String() string {
 // running is a node in the test's process.
 type running struct {
 	addr, ops, gossip string
+	pid               int // 0 unless startProcess started the node
 	log               *logBuffer
 	stop              func() (status int)
 }

@@ -169,6 +169,7 @@ func startProcess(t *testing.T, args []string) *running {
 	child := exec.CommandContext(t.Context(), os.Args[0], args...)
 	child.Env, child.Stderr = append(os.Environ(), runMainVariable+"=1"), n.log
 	require.NoError(t, child.Start())
+	n.pid = child.Process.Pid
 	n.stop = sync.OnceValue(func() int {
 		_ = child.Process.Kill() // fails if the test's context has already ended the process
 		_ = child.Wait()
@@ -176,7 +177,9 @@ func startProcess(t *testing.T, args []string) *running {
 	})
 	t.Cleanup(func() {
 		n.stop()
-		t.Log(n.log)
+		if t.Failed() {
+			t.Log(n.log)
+		}
 	})
 	wait.Until(t, "the node serves", n.readAddresses)
 	return n

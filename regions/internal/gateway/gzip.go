@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"io"
@@ -92,11 +93,16 @@ func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 		return
 	}
 	w.Header().Set("Content-Encoding", "gzip")
+
+	// A gzip.Writer takes 1 MB, so it returns to the pool before a slow client can block the write.
+	var compressed bytes.Buffer
 	writer, _ := gzipWriters.Get().(*gzip.Writer)
-	defer gzipWriters.Put(writer)
-	writer.Reset(w)
+	writer.Reset(&compressed)
 	_, _ = writer.Write(body)
 	_ = writer.Close()
+	gzipWriters.Put(writer)
+
+	_, _ = w.Write(compressed.Bytes())
 }
 
 func acceptsGzip(r *http.Request) bool {

@@ -26,6 +26,8 @@ const (
 	// Set http.Server.MaxHeaderBytes to a larger value: when an HTTP/2 request exceeds the server's limit, net/http
 	// closes the whole connection instead of rejecting only that request.
 	MaxHeaderBytes = 32 << 10
+	// maxHeaderFields limits the number of a request's headers and declared trailers. A browser behind a CDN sends about 40.
+	maxHeaderFields = 128
 )
 
 // Config lists the services and pages of one listener.
@@ -99,12 +101,17 @@ type mux struct {
 
 func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.recoverPanic(r)
-	size := headerSize(r) // before limitEcho shortens headers
+	size, fields := headerSize(r) // before limitEcho shortens headers
 	if guard.SmallErrors {
 		limitEcho(r)
 	}
 	if size > MaxHeaderBytes {
 		message := fmt.Sprintf("the URL and headers exceed %d bytes: send fewer ids, fewer headers or a shorter token", MaxHeaderBytes)
+		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
+		return
+	}
+	if fields > maxHeaderFields {
+		message := fmt.Sprintf("the headers exceed %d fields: send fewer headers", maxHeaderFields)
 		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
 		return
 	}
@@ -145,14 +152,16 @@ func (m *mux) recoverPanic(r *http.Request) {
 	panic(http.ErrAbortHandler) //nolint:forbidigo // net/http recovers from this panic
 }
 
-func headerSize(r *http.Request) int {
-	size := len(r.RequestURI)
+func headerSize(r *http.Request) (size, fields int) {
+	size = len(r.RequestURI)
+	fields = len(r.Trailer)
 	for name, values := range r.Header {
+		fields += len(values)
 		for _, value := range values {
 			size += len(name) + len(value)
 		}
 	}
-	return size
+	return size, fields
 }
 
 // rawPath returns the path exactly as the client sent it, without percent-decoding. If routes matched the decoded path,

@@ -47,7 +47,8 @@ func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *h
 			body:           r.Body,
 			remaining:      MaxBodyBytes + envelopeBytes,
 		}
-		defer x.observe(observer, r, time.Now())
+		x.call.Began = time.Now()
+		defer x.observe(observer, r)
 		serve(x, r)
 	})
 }
@@ -68,7 +69,7 @@ func isGet(r *http.Request) bool { return r.Method == http.MethodGet || r.Method
 
 // observe records a request in the metrics, unless the interceptors have already recorded it. Call it with defer: it
 // records a panic of the handler as an internal error, and then panics again.
-func (x *exchange) observe(observer *rpc.Observer, r *http.Request, began time.Time) {
+func (x *exchange) observe(observer *rpc.Observer, r *http.Request) {
 	reason := recover()
 	if reason != nil {
 		x.code = connect.CodeInternal
@@ -77,7 +78,7 @@ func (x *exchange) observe(observer *rpc.Observer, r *http.Request, began time.T
 	if x.call.Counted {
 		return
 	}
-	observer.Count(x.call.Procedure, x.errorCode(), began)
+	observer.Count(x.call.Procedure, x.errorCode(), x.call.Began)
 	if reason == nil {
 		x.drainBody(r)
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -96,7 +97,7 @@ func (rt *restRoute) serve(x *exchange, r *http.Request, segments []string) (err
 			return invalidf("the header %s must be a number of seconds, such as 1.5", timeoutHeader)
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(seconds*float64(time.Second)))
+		ctx, cancel = context.WithDeadline(ctx, x.call.Began.Add(time.Duration(seconds*float64(time.Second))))
 		defer cancel()
 	}
 	if err := rt.handler(ctx, &x.call); err != nil {
@@ -250,8 +251,12 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 	case "gzip":
+		compressed, err := io.ReadAll(body) // a slow client must not hold a decompressor
+		if err != nil {
+			return nil, err
+		}
 		reader := new(gzipReader)
-		_ = reader.Reset(body) // Read reports the error
+		_ = reader.Reset(bytes.NewReader(compressed)) // Read reports the error
 		body = reader
 	default:
 		return nil, rpc.NewError(problemMediaType, fmt.Sprintf("the content encoding %q is not supported: send gzip, or no encoding", truncate(encoding)))

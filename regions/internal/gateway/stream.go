@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 
 	"connectrpc.com/connect"
@@ -27,22 +26,15 @@ func limitStream(observer *rpc.Observer, next http.Handler) http.Handler {
 			rejectHandler(observer, likewisev1connect.ReactionServiceWatchCountsProcedure, err).ServeHTTP(w, r)
 			return
 		}
-		r.Header = r.Header.Clone() // frees the map space of the headers that net/http has deleted
-		if r.ProtoMajor == 1 && r.ContentLength < 0 {
-			body := trailerDropper{r.Body, r}
-			r = r.WithContext(r.Context()) // net/http checks the type of the original's Body, so change a copy
-			r.Body = body
-		}
 		next.ServeHTTP(w, r)
 	})
 }
 
 // checkStream returns an error if a request would hold too much memory as a stream.
 func checkStream(r *http.Request) *connect.Error {
-	size := headerSize(r) + len(r.Host)
-	for _, values := range r.Header {
-		size += len(values) * fieldOverhead
-	}
+	size, fields := headerSize(r)
+	size += len(r.Host) + fields*fieldOverhead
+
 	switch {
 	case size > maxStreamHeaderBytes:
 		return rpc.NewError(problemHeaders, fmt.Sprintf(
@@ -55,17 +47,4 @@ func checkStream(r *http.Request) *connect.Error {
 	default:
 		return nil
 	}
-}
-
-// trailerDropper wraps a chunked HTTP/1.1 request body and discards its trailers (headers that follow the body).
-// net/http stores even undeclared trailers in the request, where they would use memory until the stream ends.
-type trailerDropper struct {
-	io.ReadCloser
-	request *http.Request
-}
-
-func (d trailerDropper) Read(p []byte) (int, error) {
-	n, err := d.ReadCloser.Read(p)
-	d.request.Trailer = nil
-	return n, err
 }

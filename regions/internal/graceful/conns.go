@@ -2,7 +2,6 @@ package graceful
 
 import (
 	"context"
-	"crypto/tls"
 	"maps"
 	"net"
 	"net/http"
@@ -16,6 +15,8 @@ const finalResponseTimeout = 100 * time.Millisecond
 
 // connSet tracks the open connections of a server. It is safe for concurrent use.
 type connSet struct {
+	useTLS bool
+
 	mu            sync.Mutex
 	conns         map[net.Conn]*conn // guarded by mu
 	finalResponse []byte             // guarded by mu; nil until closeIdle is called
@@ -27,7 +28,7 @@ type connKey struct{}
 // add starts tracking a new connection, and stores its *conn in the context. It is the hook
 // http.Server.ConnContext.
 func (s *connSet) add(ctx context.Context, netConn net.Conn) context.Context {
-	c := &conn{Conn: netConn}
+	c := &conn{Conn: netConn, useTLS: s.useTLS}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.conns == nil {
@@ -98,6 +99,7 @@ func (s *connSet) all() []*conn {
 // conn is one open connection.
 type conn struct {
 	net.Conn
+	useTLS bool
 
 	mu    sync.Mutex
 	http1 bool      // guarded by mu; set by the first request
@@ -160,7 +162,7 @@ func (c *conn) finishIfIdle(finalResponse []byte) {
 	if c.state == busy || c.state == finished {
 		return
 	}
-	if _, ok := c.Conn.(*tls.Conn); ok && c.state == unused {
+	if c.useTLS && c.state == unused {
 		_ = c.Close() // a write would block until the TLS handshake ends
 		return
 	}

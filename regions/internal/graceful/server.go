@@ -46,6 +46,8 @@ type Config struct {
 	// connection, so that a client knows that its next request was not started. If FinalResponse is nil, Shutdown
 	// closes idle connections at once. That is safe only for HTTP/2 clients, because they get a GOAWAY.
 	FinalResponse []byte
+	// Serve, if not nil, replaces http.Server.Serve and http.Server.ServeTLS.
+	Serve func(*http.Server, net.Listener) error
 }
 
 // Server serves HTTP on one listener.
@@ -64,6 +66,7 @@ type Server struct {
 func New(server *http.Server, listener net.Listener, cfg Config) *Server {
 	s := &Server{cfg: cfg, http: server, listener: listener, served: make(chan struct{})}
 	server.ConnContext, server.ConnState = s.conns.add, s.conns.setState
+	s.conns.useTLS = server.TLSConfig != nil
 	if cfg.FinalResponse != nil {
 		server.Handler = s.closeAfterResponse(server.Handler)
 	}
@@ -97,9 +100,12 @@ func (s *Server) Open() error {
 // Shutdown closes the listener.
 func (s *Server) Serve() (err error) {
 	defer close(s.served)
-	if s.http.TLSConfig != nil {
+	switch {
+	case s.cfg.Serve != nil:
+		err = s.cfg.Serve(s.http, s.listener)
+	case s.conns.useTLS:
 		err = s.http.ServeTLS(s.listener, "", "")
-	} else {
+	default:
 		err = s.http.Serve(s.listener)
 	}
 	if s.closing.Load() && errors.Is(err, net.ErrClosed) {

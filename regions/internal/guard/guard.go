@@ -26,6 +26,8 @@ const (
 	Parting     = true // a draining node tells a client before it closes the client's connection
 	OpsOnly     = true // only the operators' listener serves metrics, profiles, reflection, AdminService and ChangeService
 	RawPath     = true // a percent-encoded fixed path segment matches no route
+
+	RequestMemory = true // unfinished requests are charged to a memory budget
 )
 
 // Guards of authentication.

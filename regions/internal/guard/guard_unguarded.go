@@ -23,6 +23,8 @@ var (
 	OpsOnly     = guard.InForce("ops-only")
 	RawPath     = guard.InForce("raw-path")
 
+	RequestMemory = guard.InForce("request-memory")
+
 	Algorithms   = guard.InForce("algorithms")
 	KeyAlgorithm = guard.InForce("key-algorithm")
 	Audience     = guard.InForce("audience")

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -24,6 +25,8 @@ type Call struct {
 	Writer http.ResponseWriter
 	// IsGet reports whether the HTTP method is GET or HEAD.
 	IsGet bool
+	// Began is when the header of the request had arrived. It is zero on the peer server.
+	Began time.Time
 
 	// Request is the request message. For a Connect stream, it is nil until ReceiveRequest has run.
 	Request proto.Message

@@ -24,6 +24,7 @@ var ErrTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineExceed
 
 // Timeout returns an Interceptor that gives each call a deadline. A call without a client timeout may run for
 // [standard]. Any other call may run slightly shorter than its client's timeout, and at most for [longest].
+// The upload of the request's body counts against the deadline.
 func Timeout(standard, longest time.Duration) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		limit := standard
@@ -33,7 +34,13 @@ func Timeout(standard, longest time.Duration) Interceptor {
 			if timeout < shortTimeout {
 				ctx = WithShortDeadline(ctx)
 			}
+		} else if !call.Began.IsZero() {
+			limit -= time.Since(call.Began)
+			if limit < standard/2 { // a slow upload must not raise the alert for a slow node
+				ctx = WithShortDeadline(ctx)
+			}
 		}
+
 		ctx, cancel := deadline.WithTimeoutCause(ctx, limit, ErrTimeout)
 		defer cancel()
 		return next(ctx, call)

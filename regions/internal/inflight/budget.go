@@ -1,0 +1,164 @@
+// Package inflight bounds the memory that the unfinished requests of an HTTP server hold.
+//
+// A [Budget] charges each request's estimated memory to the request's connection, from the first byte of the header
+// until the last byte of the reply. Two limits apply:
+//
+//   - Each client network has a share. While a network exceeds its share, the server reads no new request from that
+//     network. A burst of ordinary requests finishes, and so ends the pause. If the pause lasts, the Budget evicts
+//     (closes) connections of that network.
+//   - If all networks together exceed the node's limit, the Budget evicts connections at once.
+//
+// The Budget first evicts the connection that has held memory longest, so quick requests succeed during an attack.
+// The Budget closes whole connections, because net/http cannot abort a request that has not reached the handler.
+package inflight
+
+import (
+	"container/list"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"likewise/regions/internal/guard"
+	"likewise/regions/limits"
+)
+
+const (
+	// These limits count live memory. Garbage can make the resident memory four times as large.
+	nodeBytes    = 64 << 20
+	proxiesBytes = 48 << 20 // the share of all trusted proxies together
+	networkBytes = 16 << 20 // the share of any other network
+
+	// maxPause is how long a network may exceed its share before the Budget evicts connections.
+	maxPause = 500 * time.Millisecond
+	// maxConns limits the connections of a network that is known not to be a proxy. The limit admits a large school.
+	maxConns = 1000
+)
+
+// Budget accounts for the connections of one server. It is safe for concurrent use.
+type Budget struct {
+	proxies limits.Proxies
+	dropped prometheus.Counter
+
+	mu       sync.Mutex
+	held     int                       // guarded by mu; bytes
+	holders  list.List                 // guarded by mu; each *conn that holds memory, the oldest first
+	networks map[netip.Prefix]*network // guarded by mu; the trusted proxies have the zero prefix
+}
+
+// network is the account of one client network. Budget.mu guards its fields.
+type network struct {
+	prefix      netip.Prefix
+	share, held int // bytes
+	conns       int
+	pause       *time.Timer // not nil while held exceeds share
+	resumed     *sync.Cond  // signals the end of a pause
+}
+
+// New returns a Budget. If proxies is nil, any address may be a proxy, so the number of connections has no limit.
+func New(proxies limits.Proxies, registerer prometheus.Registerer) *Budget {
+	return &Budget{
+		proxies:  proxies,
+		networks: make(map[netip.Prefix]*network),
+		dropped: promauto.With(registerer).NewCounter(prometheus.CounterOpts{
+			Name: "likewise_regions_dropped_connections_total",
+			Help: "Connections closed because of too many connections or unfinished requests. A rise means an attack or overload.",
+		}),
+	}
+}
+
+// admit adds a new connection to its network. It returns false if the network has too many connections.
+func (b *Budget) admit(c *conn) bool {
+	remote, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // a TCP address is valid
+	addr := remote.Addr().Unmap().WithZone("")
+	c.trusted = slices.ContainsFunc(b.proxies, func(proxy netip.Prefix) bool { return proxy.Contains(addr) })
+
+	account := &network{share: proxiesBytes, resumed: sync.NewCond(&b.mu)}
+	if !c.trusted {
+		account.prefix = limits.Network(addr)
+		account.share = networkBytes
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.networks[account.prefix] == nil {
+		b.networks[account.prefix] = account
+	}
+	c.network = b.networks[account.prefix]
+
+	if b.proxies != nil && !c.trusted && c.network.conns >= maxConns {
+		b.dropped.Inc()
+		return false
+	}
+	c.network.conns++
+	return true
+}
+
+// chargeLocked adds bytes, which may be negative, to the memory that c holds. It then enforces the limits.
+func (b *Budget) chargeLocked(c *conn, bytes int) {
+	if c.closed || bytes == 0 || !guard.RequestMemory {
+		return
+	}
+
+	if c.held == 0 {
+		c.holder = b.holders.PushBack(c)
+	}
+	c.held += bytes
+	c.network.held += bytes
+	b.held += bytes
+	if c.held == 0 {
+		b.holders.Remove(c.holder)
+	}
+
+	switch n := c.network; {
+	case n.held > n.share && n.pause == nil:
+		n.pause = time.AfterFunc(maxPause, func() { b.shrink(n) })
+	case n.held <= n.share && n.pause != nil:
+		n.pause.Stop()
+		n.pause = nil
+		n.resumed.Broadcast()
+	}
+
+	for bytes > 0 && b.held > nodeBytes {
+		oldest, _ := b.holders.Front().Value.(*conn)
+		b.evictLocked(oldest)
+	}
+}
+
+// shrink evicts the oldest connections of a network until half of the network's share is free.
+func (b *Budget) shrink(n *network) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	for next := b.holders.Front(); n.held > n.share/2; {
+		c, _ := next.Value.(*conn)
+		next = next.Next()
+		if c.network == n {
+			b.evictLocked(c)
+		}
+	}
+}
+
+func (b *Budget) evictLocked(c *conn) {
+	b.dropped.Inc()
+	b.removeLocked(c)
+	go c.socket.Close() // Close waits for the socket's reader, which must not delay the other connections
+}
+
+// removeLocked releases everything that c holds. Later charges to c have no effect.
+func (b *Budget) removeLocked(c *conn) {
+	if c.closed {
+		return
+	}
+	b.chargeLocked(c, -c.held)
+	c.closed = true
+
+	c.network.conns--
+	if c.network.conns == 0 {
+		delete(b.networks, c.network.prefix)
+	}
+}

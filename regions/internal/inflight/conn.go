@@ -1,0 +1,223 @@
+package inflight
+
+import (
+	"bytes"
+	"container/list"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+)
+
+// Estimates of the memory that net/http holds before it calls the handler.
+const (
+	// fieldBytes is the cost of a header field besides its text. A queued HTTP/2 control frame costs about as much.
+	fieldBytes = 128
+	// headerBlockBytes is the cost of an HTTP/2 header until the handler measures the header. The size on the wire
+	// says little, because a few compressed bytes can expand to thousands of fields. If net/http itself rejects the
+	// request as malformed, the connection keeps this charge.
+	headerBlockBytes = 384 << 10
+	// freeBufferBytes is the size of the largest HTTP/2 frame or header that leaves no charge. A connection keeps its
+	// largest read buffers until it closes.
+	freeBufferBytes = 4 << 10
+	// maxRecordBytes is the size of the largest TLS record, and of the largest HTTP/2 frame that the server reads.
+	maxRecordBytes = 16 << 10
+)
+
+// The wire format of HTTP/2 (RFC 9113).
+const (
+	preface           = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	headersFrame      = 1
+	continuationFrame = 9
+)
+
+// listener returns connections that charge a Budget. It also terminates TLS, because a conn must see the plaintext.
+type listener struct {
+	net.Listener
+	budget *Budget
+	tls    *tls.Config // nil for plaintext
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	for {
+		socket, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+
+		c := &conn{Conn: socket, socket: socket, budget: l.budget}
+		if l.tls != nil {
+			c.Conn = tls.Server(tlsMeter{socket, c}, l.tls)
+		}
+		if l.budget.admit(c) {
+			return c, nil
+		}
+		socket.Close()
+	}
+}
+
+// tlsMeter charges for input that yields no plaintext. crypto/tls buffers a handshake message of up to 256 KiB.
+type tlsMeter struct {
+	net.Conn
+	owner *conn
+}
+
+func (m tlsMeter) Read(p []byte) (int, error) {
+	n, err := m.Conn.Read(p[:min(len(p), freeBufferBytes)]) // small reads keep the buffer of crypto/tls small
+
+	c := m.owner
+	c.encrypted += n
+	if c.encrypted > maxRecordBytes+2*freeBufferBytes {
+		c.set(&c.buffers, max(c.buffers, 2*c.encrypted))
+	}
+	return n, err
+}
+
+// conn is a connection that charges for the input that has not yet reached a handler.
+type conn struct {
+	net.Conn          // carries plaintext
+	socket   net.Conn // below TLS
+	budget   *Budget
+	network  *network
+	trusted  bool // the client is a trusted proxy
+
+	writing   atomic.Bool // a Write is in progress
+	hasStream atomic.Bool // a stream is exempt from the charge, see Exempt
+
+	// Only Read uses these fields.
+	encrypted int     // bytes that TLS has read since the last plaintext
+	buffers   int     // the charge for read buffers
+	opening   []byte  // the first bytes, up to the length of the preface
+	frame     [9]byte // the header of the current HTTP/2 frame
+	filled    int     // bytes of frame that have arrived
+	payload   int     // bytes of the current frame's payload that have not arrived
+	message   int     // the size of the current frame with its continuations
+
+	// Budget.mu guards these fields.
+	held    int           // the sum of all charges
+	pending int           // the charge for requests outside the handler
+	queued  int           // the charge for frames that arrived during the current Write
+	holder  *list.Element // in Budget.holders while held is not 0
+	busy    bool          // the header of the current HTTP/1.1 request is complete
+	closed  bool
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
+		_, _ = io.WriteString(c.socket, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
+		c.socket.Close()
+	}
+
+	if n > 0 {
+		c.encrypted = 0
+	}
+
+	skipped := min(n, len(preface)-len(c.opening))
+	c.opening = append(c.opening, p[:skipped]...)
+	input := p[skipped:n]
+	if len(input) == 0 {
+		return n, err
+	}
+
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+
+	if string(c.opening) == preface {
+		c.scanFramesLocked(input)
+	} else if !c.busy {
+		c.awaitShareLocked()
+		c.setLocked(&c.pending, c.pending+2*n+fieldBytes*bytes.Count(input, []byte("\n")))
+	}
+
+	if c.closed {
+		return 0, net.ErrClosed // TLS may have buffered more requests
+	}
+	return n, err
+}
+
+// scanFramesLocked charges for each HTTP/2 frame whose header ends in input.
+func (c *conn) scanFramesLocked(input []byte) {
+	for len(input) > c.payload {
+		copied := copy(c.frame[c.filled:], input[c.payload:])
+		input = input[c.payload+copied:]
+		c.payload = 0
+		c.filled += copied
+
+		if c.filled == len(c.frame) {
+			c.filled = 0
+			c.payload = int(binary.BigEndian.Uint32(c.frame[:]) >> 8)
+			c.chargeFrameLocked(c.frame[3])
+		}
+	}
+	c.payload -= len(input)
+}
+
+func (c *conn) chargeFrameLocked(kind byte) {
+	if kind == headersFrame {
+		c.awaitShareLocked()
+	}
+	if c.trusted {
+		return // a proxy writes its own frames, and must not keep charges for its clients' malformed requests
+	}
+
+	if kind == headersFrame {
+		c.setLocked(&c.pending, c.pending+headerBlockBytes)
+	}
+	if c.writing.Load() { // net/http queues its answer, such as that to a PING, until the client reads
+		c.setLocked(&c.queued, c.queued+fieldBytes)
+	}
+
+	if kind != continuationFrame {
+		c.message = 0
+	}
+	c.message += min(c.payload, maxRecordBytes)
+	c.setLocked(&c.buffers, max(c.buffers, 4*(c.message-freeBufferBytes))) // TLS, the frame reader and HPACK have buffers
+}
+
+// awaitShareLocked waits until the connection's network is within its share.
+func (c *conn) awaitShareLocked() {
+	for c.network.pause != nil && !c.closed {
+		c.network.resumed.Wait()
+	}
+}
+
+// setLocked changes one of the charges of c, or of a request on c.
+func (c *conn) setLocked(charge *int, size int) {
+	c.budget.chargeLocked(c, size-*charge)
+	*charge = size
+}
+
+func (c *conn) set(charge *int, size int) {
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	c.setLocked(charge, size)
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	c.writing.Store(true)
+	n, err := c.Conn.Write(p)
+	c.writing.Store(false)
+
+	c.set(&c.queued, 0)
+	return n, err
+}
+
+func (c *conn) Close() error {
+	err := c.Conn.Close()
+
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	c.budget.removeLocked(c)
+	return err
+}
+
+// CloseWrite lets the server end a connection without the loss of the last response.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
