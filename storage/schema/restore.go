@@ -28,7 +28,7 @@ type RestorePlan struct {
 	// IsNewer is true if a newer release has migrated the database. The plan leaves that release's additional tables.
 	IsNewer bool
 
-	// before begins the transaction, checks the role and drops the tables. after commits.
+	// before begins the transaction, checks the role, drops the tables, and returns the unknown indexes. after commits.
 	before, after string
 }
 
@@ -77,12 +77,11 @@ func (m Manager) Restore(ctx context.Context, plan RestorePlan, script io.Reader
 	}
 	defer d.close(ctx) // rolls back after an error
 
-	if _, err := d.conn.Exec(ctx, plan.before); err != nil {
+	results, err := d.conn.PgConn().Exec(ctx, plan.before).ReadAll()
+	if err != nil {
 		return "", err
 	}
-	if err := d.conn.QueryRow(ctx, "SHOW likewise.unknown_indexes").Scan(&unknownIndexes); err != nil {
-		return "", err
-	}
+	unknownIndexes = string(results[len(results)-1].Rows[0][0])
 
 	if err := runScript(ctx, d.conn.PgConn(), bufio.NewReader(script)); err != nil {
 		return "", err

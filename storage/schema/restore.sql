@@ -97,6 +97,7 @@ BEGIN
     END LOOP;
     PERFORM set_config('role', old_owner, true);
 END $restore$;
+SHOW likewise.unknown_indexes;
 {{end}}
 
 {{define "after"}}
