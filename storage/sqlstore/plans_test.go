@@ -34,7 +34,7 @@ func ofMigrations() []string {
 
 // readRanges lists further statements that read a range of keys.
 func readRanges() []string {
-	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts"}
+	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts", "retention_scan_shards"}
 }
 
 // lookedUpBy are the columns that every scan of an index must be given.
