@@ -25,18 +25,25 @@ func (s Share) Do(ctx context.Context, places int, work func() error) error {
 		return work()
 	}
 
+	// Acquire fails after the deadline even if places are free. A client's short deadline must not look like overload.
+	if !s.places.TryAcquire(int64(places)) {
+		if err := s.wait(ctx, places); err != nil {
+			return &storage.OverloadedError{RetryAfter: time.Second}
+		}
+	}
+	defer s.places.Release(int64(places))
+
+	return work()
+}
+
+func (s Share) wait(ctx context.Context, places int) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
 
-	if err := s.places.Acquire(ctx, int64(places)); err != nil {
-		return &storage.OverloadedError{RetryAfter: time.Second}
-	}
-	defer s.places.Release(int64(places))
-
-	return work()
+	return s.places.Acquire(ctx, int64(places))
 }
 
 // ShareWrites returns a SetFunc that calls commit, with at most the given number of visitors' writes in flight.
