@@ -105,13 +105,9 @@ func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if guard.SmallErrors {
 		limitEcho(r)
 	}
-	if size > MaxHeaderBytes {
-		message := fmt.Sprintf("the URL and headers exceed %d bytes: send fewer ids, fewer headers or a shorter token", MaxHeaderBytes)
-		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
-		return
-	}
-	if fields > maxHeaderFields {
-		message := fmt.Sprintf("the headers exceed %d fields: send fewer headers", maxHeaderFields)
+	if size > MaxHeaderBytes || fields > maxHeaderFields {
+		message := fmt.Sprintf("the URL and headers exceed %d bytes or %d fields: send fewer ids, fewer headers or a shorter token",
+			MaxHeaderBytes, maxHeaderFields)
 		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
 		return
 	}

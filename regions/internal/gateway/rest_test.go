@@ -158,7 +158,7 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"too large in chunks": {put(spaces(MaxBodyBytes + 1)).inChunks(), 413, "larger than 16384 bytes"},
 		"1 MiB in chunks":     {put(spaces(1 << 20)).inChunks(), 413, "larger than 16384 bytes"},
 		"stream with body":    {request{method: "GET", target: eventsPath, body: "{}"}, 400, "GET accepts no body"},
-		"long URL":            {get("/v1/reaction-counts:batchGet?" + strings.Repeat("a", MaxHeaderBytes)), 431, "exceed 32768 bytes: send fewer ids"},
+		"long URL":            {get("/v1/reaction-counts:batchGet?" + strings.Repeat("a", MaxHeaderBytes)), 431, "exceed 32768 bytes or 128 fields"},
 		"Latin-1 in a stream": {get(eventsPath + "?videoIds=%FCber"), 400, "percent-encode its values as UTF-8"},
 		"long URL of stream":  {get(eventsPath + "?" + strings.Repeat("a", maxStreamHeaderBytes)), 431, "send fewer ids"},
 		"gzip bomb":           {put(gzipped(spaces(1<<20))).with("Content-Encoding", "gzip"), 413, "larger than 16384 bytes"},
