@@ -95,6 +95,21 @@ func TestSlowBodyCountsAgainstDeadline(t *testing.T) {
 	})
 }
 
+func TestUploadTimeoutDoesNotCancelLongCall(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		n.store.BeforeGet = func(ctx context.Context) error {
+			time.Sleep(2 * uploadTimeout)
+			return ctx.Err()
+		}
+
+		conn := dial(t, n.PublicAddr())
+		fmt.Fprintf(conn, unfinishedRead, "Connect-Timeout-Ms: 20000\r\nAuthorization: Bearer "+mint(t, "alice")+"\r\n")
+		require.Equal(t, http.StatusOK, finishRead(conn))
+	})
+}
+
 // R59
 func TestSlowClientsLoseTheirOldestConnections(t *testing.T) {
 	t.Parallel()
