@@ -44,7 +44,7 @@ type Config struct {
 	Bytes, NetworkBytes, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
-	// Visitors is the number of visitors (browsers without an account) expected behind one IP address. The address's
+	// Visitors is the number of visitors (browsers without an account) expected in one network. The network's
 	// rate of reactions is Visitors times that of one user. Each network may also register Visitors new visitors per
 	// hour.
 	Visitors int
@@ -56,22 +56,22 @@ type Limiter struct {
 	// Visitors have their own buckets, so that many visitor ids cannot evict, and thereby refill, a signed-in user's bucket.
 	users, visitors, networks writeBuckets
 
-	committedReactions, erasures, nodeErasures, calls, cacheMisses, newVisitors *buckets
+	committedReactions, erasures, calls, cacheMisses, newVisitors *buckets
 
 	// [receiving] limits each user's writes in flight that this node received from the client. [committing] limits each
 	// user's writes in flight that this node commits, including writes that other nodes forwarded.
 	receiving, committing *waitingWrites
-	// [receivingByAddress] limits the writes in flight of all visitors of an address.
-	receivingByAddress *waitingWrites
+	// [receivingByNetwork] limits the writes in flight of all visitors of a network.
+	receivingByNetwork *waitingWrites
 
-	// [visitorErasures] takes the place of [nodeErasures] for visitors.
-	visitorErasures *buckets
+	// All signed-in users share one bucket of [userErasures], and all visitors share one bucket of [visitorErasures].
+	userErasures, visitorErasures *buckets
 
 	refusals *prometheus.CounterVec
 }
 
 // maxWaitingVisitors keeps the visitors (browsers without an account) of one IP address from filling the node's write
-// queue. The address may have at most maxWaitingVisitors * Config.WaitingWrites writes in flight.
+// queue. The network may have at most maxWaitingVisitors * Config.WaitingWrites writes in flight.
 const maxWaitingVisitors = 8
 
 // erasuresPerSecond limits how many requests to erase a user's data one node accepts from all signed-in users
@@ -91,16 +91,21 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 		networks: writeBuckets{perSecond(cfg.Visitors * cfg.Reactions), quota(cfg.NetworkBytes), storage.LimitNetworkBytes},
 
 		committedReactions: perSecond(cfg.Reactions),
-		calls:              perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
-		erasures: perDay(cfg.Erasures), newVisitors: newBuckets(cfg.Visitors, time.Hour),
-		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
-		receivingByAddress: newWaitingWrites(min(cfg.Visitors, maxWaitingVisitors) * cfg.WaitingWrites),
+		calls:              perSecond(cfg.Calls),
+		cacheMisses:        perSecond(cfg.CacheMisses),
+		erasures:           perDay(cfg.Erasures),
+		newVisitors:        newBuckets(cfg.Visitors, time.Hour),
+
+		receiving:          newWaitingWrites(cfg.WaitingWrites),
+		committing:         newWaitingWrites(cfg.WaitingWrites),
+		receivingByNetwork: newWaitingWrites(min(cfg.Visitors, maxWaitingVisitors) * cfg.WaitingWrites),
+
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),
 	}
 	if cfg.Erasures > 0 {
-		l.nodeErasures = perSecond(erasuresPerSecond)
+		l.userErasures = perSecond(erasuresPerSecond)
 		l.visitorErasures = perSecond(erasuresPerSecond / 2)
 	}
 	for _, limit := range storage.AllLimits() {
@@ -123,7 +128,7 @@ func (l *Limiter) Receive(ctx context.Context, network string, set storage.Set, 
 	if network != "" {
 		own = l.visitors
 		next = func(ctx context.Context, set storage.Set) (storage.Result, error) {
-			return l.networks.charge(ctx, network, set, l.receivingByAddress, commit)
+			return l.networks.charge(ctx, network, set, l.receivingByNetwork, commit)
 		}
 	}
 
@@ -223,7 +228,7 @@ func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take
 // A failed erasure normally does not count against Config.Erasures. An erasure that the client canceled does count if
 // it may have committed. If such erasures were free, a client could escape the limit by canceling each call.
 func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
-	return l.chargeErasure(ctx, client, l.nodeErasures, erase)
+	return l.chargeErasure(ctx, client, l.userErasures, erase)
 }
 
 // EraseVisitor is Erase for a visitor. Visitors do not count against the erasuresPerSecond of signed-in users.

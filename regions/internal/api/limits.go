@@ -164,9 +164,9 @@ func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string
 	return proxies.Client(call.RemoteAddr, call.Header)
 }
 
-// visitorAddress returns the network address of the caller in ctx if the caller is a visitor, or else "". If the
-// operator has named no proxies, the address is the connection's address, because visitors' writes need a limit.
-func visitorAddress(ctx context.Context, proxies limits.Proxies) string {
+// visitorNetwork returns the network of the caller in ctx if the caller is a visitor, or else "". If the
+// operator has named no proxies, the network is the connection's network, because visitors' writes need a limit.
+func visitorNetwork(ctx context.Context, proxies limits.Proxies) string {
 	caller, _ := auth.CallerFrom(ctx)
 	if !caller.IsVisitor() {
 		return ""

@@ -110,13 +110,15 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		set.IdempotencyKey = ""
 	}
 
-	cache, address := s.cfg.Counts, visitorAddress(ctx, s.cfg.TrustedProxies)
+	cache := s.cfg.Counts
+	network := visitorNetwork(ctx, s.cfg.TrustedProxies)
 	misses, _ := cache.Cost(countcache.Freshness{}, string(set.Video))
-	withCounts := misses == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(address, userClient(user)))
+	withCounts := misses == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(network, userClient(user)))
 	if withCounts {
 		cache.Prefetch(set.Video)
 	}
-	result, err := s.cfg.Limiter.Receive(ctx, address, set, s.route)
+
+	result, err := s.cfg.Limiter.Receive(ctx, network, set, s.route)
 	if err != nil {
 		return nil, err
 	}
