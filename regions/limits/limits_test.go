@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -91,12 +92,15 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 		}
 		for i := range 1000 {
 			clicks := []storage.Reaction{storage.Like}
-			if i%5 == 0 { // a retry, and a change of mind with its retry
+			if i%5 == 0 { // a retry, a change of mind and a no-op
 				clicks = []storage.Reaction{storage.Like, storage.Like, storage.None, storage.Dislike, storage.Dislike}
 			}
-			for _, desired := range clicks {
+			if i == 1 { // twenty changes of mind
+				clicks = slices.Repeat([]storage.Reaction{storage.Like, storage.Dislike}, 11)
+			}
+			for click, desired := range clicks {
 				set := storagetest.Set(fmt.Sprint("video-", i), "ann", desired)
-				set.IdempotencyKey = desired.String()
+				set.IdempotencyKey = fmt.Sprint(desired, click/2)
 				_, err := l.Receive(t.Context(), "", set, commit)
 				require.NoError(t, errors.Join(err, l.Read(t.Context(), "ann", 100)))
 				<-time.After(time.Second / 3)

@@ -107,6 +107,16 @@ func TestEntryDoesNotRestoreDeletedShard(t *testing.T) {
 	requireGuard(t, e.view().Likes == 1, "a lagging follower does not restore a shard that the primary no longer has")
 }
 
+// R28: the cache misses an undo and the deletion of the empty shard. A new like then creates the shard again.
+func TestEntryReplacesShardThatWasDeletedAndCreatedAgain(t *testing.T) {
+	var e entry
+	startTestLoad(&e, storage.Primary)(20, shard(1, 5, 10))
+	require.EqualValues(t, 1, e.push(shard(1, 1, 40), time.UnixMicro(40)).Likes)
+
+	startTestLoad(&e, storage.Follower)(30)
+	require.EqualValues(t, 1, e.view().Likes, "a snapshot between the deletion and the like does not drop the new shard")
+}
+
 func TestEntryAcceptsHigherShardRevisionsFromOlderSnapshot(t *testing.T) {
 	var e entry
 	startTestLoad(&e, storage.Primary)(30, shard(3, 1, 10))
