@@ -14,13 +14,13 @@ import (
 	"github.com/alecthomas/kong"
 
 	"likewise/cmd/likewise/internal/admin"
+	"likewise/cmd/likewise/internal/bench"
 	"likewise/cmd/likewise/internal/capacity"
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/cmd/likewise/internal/client"
+	"likewise/cmd/likewise/internal/demo"
 	"likewise/cmd/likewise/internal/relay"
 	"likewise/cmd/likewise/internal/server"
-	"likewise/cmd/likewise/internal/tools/bench"
-	"likewise/cmd/likewise/internal/tools/demo"
 )
 
 const description = `Count likes and dislikes in several regions, and prove the counts.

@@ -114,7 +114,7 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	tsc, err := filepath.Abs("example/node_modules/.bin/tsc")
 	require.NoError(t, err)
 	run(t, tsc, "--project", webDir)
-	run(t, tsc, "--project", "../../../cmd/likewise/internal/tools/lab")
+	run(t, tsc, "--project", "../../../cmd/likewise/internal/lab")
 
 	app := t.TempDir()
 	require.NoError(t, os.CopyFS(app, os.DirFS("example/testdata/app")))

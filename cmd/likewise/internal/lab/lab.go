@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/deploy/local/cluster"
 	"likewise/storage/sqlstore"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/storage"
 )
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/cmd/likewise/internal/tools/load"
+	"likewise/cmd/likewise/internal/lab/load"
 	"likewise/storage"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/deploy/local/workload"
 	"likewise/storage"
 )

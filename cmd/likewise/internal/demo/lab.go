@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"likewise/cmd/likewise/internal/tools/lab"
+	"likewise/cmd/likewise/internal/lab"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	likewisev1 "likewise/proto/likewise/v1"

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/cmd/likewise/internal/tools/lab"
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/deploy/local/workload"
 	"likewise/regions/verify"
 	"likewise/storage"

@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"likewise/cmd/likewise/internal/tools/load"
-	"likewise/cmd/likewise/internal/tools/naive"
+	"likewise/cmd/likewise/internal/lab/load"
+	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/storage"
 	"likewise/storage/groupcommit"
 	"likewise/storage/projection"
