@@ -87,29 +87,29 @@ linters:
           list-mode: lax
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-pgsession:
-          files: ["**/storage/sqldb/pgsession/*.go", "!$test"]
+          files: ["**/storage/internal/pgsession/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/guard]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-sqldb:
           files: ["**/storage/sqldb/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/sqldb/pgsession]
+          allow: [likewise/storage/guard, likewise/storage/internal/pgsession]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-parts:
-          files: ["**/storage/txn/*.go", "**/storage/counts/*.go", "**/storage/schema/*.go", "!$test"]
+          files: ["**/storage/internal/txn/*.go", "**/storage/internal/counts/*.go", "**/storage/schema/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/guard, likewise/storage/sqldb]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-jobs:
           files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/txn]
+          allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-store:
           files: ["**/storage/sqlstore/*.go", "**/storage/preflight/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
+          allow: [likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
           files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]

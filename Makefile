@@ -67,7 +67,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 	e2e/environments/with-programs go test -count=1 -timeout 30m -tags environments $(if $(SHORT),-short) ./e2e/environments/example
 	go test -count=1 -coverprofile=bin/sqldb.cover ./storage/sqldb
 	go test -count=1 -tags environments $(call only,environments) \
-		-coverpkg=./storage/sqldb,./storage/counts -coverprofile=bin/dialect.cover ./storage/sqlstore ./storage/changes
+		-coverpkg=./storage/sqldb,./storage/internal/counts -coverprofile=bin/dialect.cover ./storage/sqlstore ./storage/changes
 	awk -f e2e/harness/fakecockroach/coverage.awk bin/sqldb.cover bin/dialect.cover
 	LIKEWISE_TEST_DATABASE=emulated go test -count=1 -p 4 $(JOB_PACKAGES)
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \

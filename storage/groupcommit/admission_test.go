@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // timedDB is a fake database whose transactions take a configurable time. It records the

@@ -14,8 +14,8 @@ import (
 
 	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // Config configures group commit. A zero field takes its default.

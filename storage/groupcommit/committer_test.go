@@ -17,8 +17,8 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // The scripted database imitates these timeouts of a real database.

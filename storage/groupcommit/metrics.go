@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 type metrics struct {

@@ -9,7 +9,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
-	"likewise/storage/txn"
+	"likewise/storage/internal/txn"
 )
 
 // request is a write whose caller waits for the reply. The atomic state decides a race: either

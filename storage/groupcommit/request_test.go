@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // partialOutageDB is a fake database in which attempts on unavailable slots time out. Other

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 func TestLingerJoinsWritesButDelaysNoSingleClient(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"likewise/storage/txn"
+	"likewise/storage/internal/txn"
 )
 
 // startSpan starts the span of a transaction, and links it with the span of each sampled write, in both directions.

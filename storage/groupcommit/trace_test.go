@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"likewise/storage"
-	"likewise/storage/txn"
+	"likewise/storage/internal/txn"
 )
 
 // R53

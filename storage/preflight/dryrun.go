@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // dryRunLimit is how long a statement of a 300-row trial write may take. The rows need about 10 ms, and

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 )
 
 // ListStatements lists every statement that Likewise can send to a database with this schema,

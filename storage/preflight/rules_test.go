@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/storage/internal/sqltext"
 	"likewise/storage/sqldb"
-	"likewise/storage/storagetest/sqltext"
 )
 
 // rule is a requirement for every statement in both dialects. Rules are checked without a

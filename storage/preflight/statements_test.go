@@ -120,7 +120,7 @@ func TestListStatementsCoversSQLLiterals(t *testing.T) {
 		}
 	}
 	found := 0
-	for at, sql := range statementsInSource(t, ".", "groupcommit", "sqldb", "txn", "counts", "schema", "sqlstore", "preflight") {
+	for at, sql := range statementsInSource(t, ".", "groupcommit", "sqldb", "internal/txn", "internal/counts", "schema", "sqlstore", "preflight") {
 		found++
 		pattern := literalPattern(sql)
 		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no listed statement matches %q", at, sql)

@@ -7,8 +7,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // injectFault adds the counting bug that LIKEWISE_UNGUARDED names, to prove that the tests detect it.

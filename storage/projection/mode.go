@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // Mode says whether a slot's counts are updated with each write, or later in the background.

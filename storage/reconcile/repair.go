@@ -11,8 +11,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 const (

@@ -20,10 +20,10 @@ import (
 	_ "likewise/e2e/harness/fixedseed"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/guard"
-	"likewise/storage/sqldb/pgsession"
+	"likewise/storage/internal/pgsession"
 )
 
 // PostgreSQL answers COMMIT with success and a warning if a timeout or an operator ends its wait for standbys.

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"likewise/storage/sqldb/pgsession"
+	"likewise/storage/internal/pgsession"
 )
 
 // ConnectReason says why a process cannot connect to its database, or cannot use it.

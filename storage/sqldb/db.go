@@ -14,7 +14,7 @@ import (
 
 	"likewise/deploy/tlsreload"
 	"likewise/storage"
-	"likewise/storage/sqldb/pgsession"
+	"likewise/storage/internal/pgsession"
 )
 
 // Config has the fields of sqlstore.Config that concern connections. It has no defaults.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage/guard"
-	"likewise/storage/sqldb/pgsession"
+	"likewise/storage/internal/pgsession"
 )
 
 // Identity returns an SQL expression whose value changes whenever the database may have lost writes.

@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"likewise/storage/sqldb/pgsession"
+	"likewise/storage/internal/pgsession"
 )
 
 // Tx is a transaction of a background job on the primary. It runs the statements in

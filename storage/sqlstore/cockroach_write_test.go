@@ -20,9 +20,9 @@ import (
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 // sentSince returns the sent statements that start with prefix, skipping the first n statements sent.

@@ -12,9 +12,9 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 // Another transaction locks more heads of a batch than the committer has connections for retries.

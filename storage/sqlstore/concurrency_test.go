@@ -9,8 +9,8 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 func TestNodesThatAllOwnASlotAgree(t *testing.T) { // R20, R21, R41

@@ -15,11 +15,11 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
+	"likewise/storage/internal/txn"
 	"likewise/storage/schema"
-	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 // dedicatedServer starts a PostgreSQL server for one test. It also returns the URL of a

@@ -14,7 +14,7 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/counts"
+	"likewise/storage/internal/counts"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )

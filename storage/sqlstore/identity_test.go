@@ -11,7 +11,7 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/counts"
+	"likewise/storage/internal/counts"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"

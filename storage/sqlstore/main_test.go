@@ -15,10 +15,10 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 func TestMain(m *testing.M) { storagetest.Main(m) }

@@ -15,9 +15,9 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/internal/txn"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/txn"
 )
 
 // A scenario runs on its own database and returns the violations it found. Tests require no

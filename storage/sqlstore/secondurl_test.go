@@ -16,9 +16,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )

@@ -20,7 +20,7 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/counts"
+	"likewise/storage/internal/counts"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
-	"likewise/storage/counts"
 	"likewise/storage/groupcommit"
+	"likewise/storage/internal/counts"
+	"likewise/storage/internal/txn"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
-	"likewise/storage/txn"
 )
 
 // Config configures a Store. Only URL is required.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 )
 
 // KnownRegions returns the sorted regions of all topology epochs, including regions that no

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/harness/runner"
 	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/internal/runner"
 )
 
 var (

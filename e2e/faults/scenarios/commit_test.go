@@ -12,7 +12,7 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/harness/pgproxy"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 const (

@@ -12,5 +12,5 @@
 //	LIKEWISE_COUNTING  the counting mode, sync (default) or async
 //	LIKEWISE_SOAK      the duration of TestSoak, which also needs the build tag soak
 //
-// Package [likewise/e2e/harness/runner] describes how a scenario is run, measured and verified.
+// Package [likewise/e2e/internal/runner] describes how a scenario is run, measured and verified.
 package scenarios

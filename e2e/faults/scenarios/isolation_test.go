@@ -11,8 +11,8 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/harness/netsim"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/netsim"
+	"likewise/e2e/internal/runner"
 )
 
 const (

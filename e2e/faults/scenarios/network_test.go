@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"likewise/deploy/local/workload"
-	"likewise/e2e/harness/netsim"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/netsim"
+	"likewise/e2e/internal/runner"
 )
 
 // cutFailover is the time limit for other nodes to take over the slots of an unreachable region. The limit must cover

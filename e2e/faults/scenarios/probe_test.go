@@ -14,7 +14,7 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/routing"
 	"likewise/storage"

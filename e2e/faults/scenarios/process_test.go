@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"likewise/deploy/local/process"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 // server is a PostgreSQL primary or standby.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 // A promotion cannot be undone, so each of these scenarios has its own cluster.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )

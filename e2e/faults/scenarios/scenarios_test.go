@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/harness/netsim"
-	"likewise/e2e/harness/runner"
 	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/internal/netsim"
+	"likewise/e2e/internal/runner"
 )
 
 func TestMain(m *testing.M) {

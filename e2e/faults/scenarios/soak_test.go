@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/workload"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 // TestSoak runs random scenarios on one cluster for the duration in LIKEWISE_SOAK, and stops at the

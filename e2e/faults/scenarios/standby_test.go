@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 )
 
 const (

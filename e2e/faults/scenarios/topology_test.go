@@ -19,7 +19,7 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/process"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/harness/runner"
+	"likewise/e2e/internal/runner"
 	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"

@@ -14,8 +14,8 @@ import (
 	"pgregory.net/rapid"
 
 	"likewise/storage"
+	"likewise/storage/internal/sqltext"
 	"likewise/storage/sqldb"
-	"likewise/storage/storagetest/sqltext"
 )
 
 // batchesOf returns the queries that a write transaction sends in its two round trips.

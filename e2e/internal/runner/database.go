@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/harness/netsim"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/wait"
+	"likewise/e2e/internal/netsim"
 )
 
 // Database is the name of the nodes' database.

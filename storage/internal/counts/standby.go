@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 )
 
 // failuresBeforeDown is how many consecutive checks must fail before a standby counts as

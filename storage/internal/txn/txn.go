@@ -14,8 +14,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 )
 
 // Runner runs single transactions. It does not retry.

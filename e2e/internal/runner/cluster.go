@@ -19,10 +19,10 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/workload"
 	"likewise/e2e/check/stored"
-	"likewise/e2e/harness/netsim"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
+	"likewise/e2e/internal/netsim"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )

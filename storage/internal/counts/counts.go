@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"likewise/storage"
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqldb/pgsession"
 )
 
 // Reader reads counts from the primary or from the region's follower. It is safe for concurrent use.
