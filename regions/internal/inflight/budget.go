@@ -6,7 +6,8 @@
 //   - Each client network has a share. While a network exceeds its share, the server reads no new request from that
 //     network. A burst of ordinary requests finishes, and so ends the pause. If the pause lasts, the Budget evicts
 //     (closes) connections of that network.
-//   - If all networks together exceed the node's limit, the Budget evicts connections at once.
+//   - If all networks together exceed the node's limit, the Budget evicts connections at once. From half of that limit,
+//     the server reads new requests only slowly from a connection that already holds much memory.
 //
 // The Budget first evicts the connection that has held memory longest, so quick requests succeed during an attack.
 // The Budget closes whole connections, because net/http cannot abort a request that has not reached the handler.
@@ -30,7 +31,14 @@ const (
 	// These limits count live memory. Garbage can make the resident memory four times as large.
 	nodeBytes    = 64 << 20
 	proxiesBytes = 48 << 20 // the share of all trusted proxies together
-	networkBytes = 16 << 20 // the share of any other network
+	networkBytes = 12 << 20 // the share of any other network
+
+	// heavyBytes is the memory from which a half-full node slows a connection down.
+	heavyBytes = 128 << 10
+	// maxClosingBytes limits the memory of evicted connections that net/http has not yet closed.
+	maxClosingBytes = 8 << 20
+	// backoff is how long a reader waits because of heavyBytes or maxClosingBytes.
+	backoff = 100 * time.Millisecond
 
 	// maxPause is how long a network may exceed its share before the Budget evicts connections.
 	maxPause = 500 * time.Millisecond
@@ -45,6 +53,7 @@ type Budget struct {
 
 	mu       sync.Mutex
 	held     int                       // guarded by mu; bytes
+	closing  int                       // guarded by mu; bytes of evicted connections, not included in held
 	holders  list.List                 // guarded by mu; each *conn that holds memory, the oldest first
 	networks map[netip.Prefix]*network // guarded by mu; the trusted proxies have the zero prefix
 }
@@ -145,7 +154,11 @@ func (b *Budget) shrink(n *network) {
 
 func (b *Budget) evictLocked(c *conn) {
 	b.dropped.Inc()
+	c.evicted = c.held
+	b.closing += c.evicted
 	b.removeLocked(c)
+
+	c.network.resumed.Broadcast()
 	go c.socket.Close() // Close waits for the socket's reader, which must not delay the other connections
 }
 

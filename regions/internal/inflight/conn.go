@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"time"
 )
 
 // Estimates of the memory that net/http holds before it calls the handler.
@@ -99,6 +100,7 @@ type conn struct {
 	held    int           // the sum of all charges
 	pending int           // the charge for requests outside the handler
 	queued  int           // the charge for frames that arrived during the current Write
+	evicted int           // what the connection held at its eviction, until Close
 	holder  *list.Element // in Budget.holders while held is not 0
 	busy    bool          // the header of the current HTTP/1.1 request is complete
 	closed  bool
@@ -128,7 +130,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if string(c.opening) == preface {
 		c.scanFramesLocked(input)
 	} else if !c.busy {
-		c.awaitShareLocked()
+		c.awaitRoomLocked()
 		c.setLocked(&c.pending, c.pending+2*n+fieldBytes*bytes.Count(input, []byte("\n")))
 	}
 
@@ -157,7 +159,7 @@ func (c *conn) scanFramesLocked(input []byte) {
 
 func (c *conn) chargeFrameLocked(kind byte) {
 	if kind == headersFrame {
-		c.awaitShareLocked()
+		c.awaitRoomLocked()
 	}
 	if c.trusted {
 		return // a proxy writes its own frames, and must not keep charges for its clients' malformed requests
@@ -177,11 +179,28 @@ func (c *conn) chargeFrameLocked(kind byte) {
 	c.setLocked(&c.buffers, max(c.buffers, 4*(c.message-freeBufferBytes))) // TLS, the frame reader and HPACK have buffers
 }
 
-// awaitShareLocked waits until the connection's network is within its share.
-func (c *conn) awaitShareLocked() {
-	for c.network.pause != nil && !c.closed {
-		c.network.resumed.Wait()
+// awaitRoomLocked waits until the connection may read another request.
+func (c *conn) awaitRoomLocked() {
+	if c.budget.held > nodeBytes/2 && c.held > heavyBytes && !c.trusted {
+		c.backOffLocked()
 	}
+
+	for !c.closed {
+		switch {
+		case c.network.pause != nil:
+			c.network.resumed.Wait()
+		case c.budget.closing > maxClosingBytes && c.held > 0 && !c.trusted:
+			c.backOffLocked()
+		default:
+			return
+		}
+	}
+}
+
+func (c *conn) backOffLocked() {
+	c.budget.mu.Unlock()
+	defer c.budget.mu.Lock()
+	<-time.After(backoff)
 }
 
 // setLocked changes one of the charges of c, or of a request on c.
@@ -210,7 +229,10 @@ func (c *conn) Close() error {
 
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
+
 	c.budget.removeLocked(c)
+	c.budget.closing -= c.evicted
+	c.evicted = 0
 	return err
 }
 

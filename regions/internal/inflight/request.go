@@ -137,8 +137,8 @@ func Exempt(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
 		size += videoBytes * len(batch.GetVideoIds())
 	}
 
-	caller, hasToken := auth.CallerFrom(ctx)
-	exempt := hasToken && !caller.IsVisitor() || call.Stream != nil && c.trusted
+	caller, _ := auth.CallerFrom(ctx)
+	exempt := !caller.IsGuest() || call.Stream != nil && c.trusted
 	if !exempt && call.Stream != nil {
 		exempt = c.hasStream.CompareAndSwap(false, true)
 		if exempt {
