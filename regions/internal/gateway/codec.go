@@ -149,11 +149,29 @@ func rejectEnumNumbers(data []byte, desc protoreflect.MessageDescriptor) *decode
 	return nil
 }
 
+// maxProtoFields is the counterpart of maxQuotes for protobuf. A few bytes of gzip can decode to 8,000 empty ids,
+// and Connect holds the decoded message until the client ends the body.
+const maxProtoFields = 500
+
+// countFields counts the fields of an encoded message, up to the first malformed field.
+func countFields(data []byte) int {
+	for fields := 0; ; fields++ {
+		_, _, size := protowire.ConsumeField(data)
+		if size < 0 {
+			return fields
+		}
+		data = data[size:]
+	}
+}
+
 func decodeProto(data []byte, msg proto.Message) *decodeError {
 	if len(data) > MaxBodyBytes {
 		return &decodeError{message: tooLargeMessage}
 	}
 	desc := msg.ProtoReflect().Descriptor()
+	if countFields(data) > maxProtoFields {
+		return requestError("the message has more than %d values: send at most %d ids", maxProtoFields, rpc.MaxBatch)
+	}
 	if err := proto.Unmarshal(data, msg); err != nil {
 		return requestError("the message is not a valid %s in protobuf's wire format: encode it with this service's .proto file", desc.Name())
 	}
