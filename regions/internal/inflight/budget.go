@@ -133,8 +133,18 @@ func (b *Budget) chargeLocked(c *conn, bytes int) {
 	}
 
 	for bytes > 0 && b.held > nodeBytes {
-		oldest, _ := b.holders.Front().Value.(*conn)
-		b.evictLocked(oldest)
+		b.evictLocked(b.victimLocked())
+	}
+}
+
+// victimLocked returns the connection that has held memory longest. A proxy's connection carries the calls of many
+// users, so victimLocked skips the trusted proxies while they are within their share.
+func (b *Budget) victimLocked() *conn {
+	for next := b.holders.Front(); ; next = next.Next() { // finds a victim, because proxiesBytes is less than nodeBytes
+		c, _ := next.Value.(*conn)
+		if !c.trusted || c.network.held > c.network.share {
+			return c
+		}
 	}
 }
 

@@ -1,0 +1,42 @@
+package inflight
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/regions/limits"
+)
+
+// remoteConn is a connection that has only an address.
+type remoteConn struct {
+	net.Conn
+	ip net.IP
+}
+
+func (c remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.ip} }
+func (remoteConn) Close() error           { return nil }
+
+func TestBudgetEvictsProxyOnlyBeyondItsShare(t *testing.T) {
+	t.Parallel()
+	budget := New(limits.Proxies{netip.MustParsePrefix("10.0.0.0/8")}, nil)
+	hold := func(ip net.IP, bytes int) *conn {
+		socket := remoteConn{ip: ip}
+		c := &conn{Conn: socket, socket: socket, budget: budget}
+		require.True(t, budget.admit(c))
+		c.set(&c.pending, bytes)
+		return c
+	}
+
+	proxy := hold(net.IPv4(10, 0, 0, 1), requestBytes)
+	for i := range byte(nodeBytes/networkBytes + 1) {
+		hold(net.IPv4(192, 0, 2, i), networkBytes)
+	}
+	require.False(t, proxy.closed)
+	require.LessOrEqual(t, budget.held, nodeBytes)
+
+	proxy.set(&proxy.pending, proxiesBytes+1)
+	require.True(t, proxy.closed)
+}
