@@ -36,7 +36,7 @@ func (e *emulated) sentSince(n int, prefix string) (found []string) {
 }
 
 const (
-	lockHead    = "SELECT slot, next_offset, counts_async, now() FROM public.slots"
+	lockHead    = "SELECT slot, next_offset, counts_async"
 	touchHead   = "UPDATE public.slots SET next_offset = next_offset"
 	advanceHead = "UPDATE public.slots SET next_offset = CASE"
 )
