@@ -65,7 +65,7 @@ func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 			account := c.start(r)
-			defer account.finish()
+			defer account.finish(w)
 
 			r = r.WithContext(context.WithValue(r.Context(), requestKey{}, account))
 			if r.Body != http.NoBody {
@@ -101,9 +101,14 @@ func (c *conn) start(r *http.Request) *request {
 }
 
 // finish runs when the handler returns. The charge stays until net/http has sent the buffered end of the reply.
-func (r *request) finish() {
-	if r.original.ProtoMajor == 2 {
-		context.AfterFunc(r.original.Context(), func() { r.conn.set(&r.held, 0) })
+func (r *request) finish(w http.ResponseWriter) {
+	//nolint:staticcheck // the request's context ends before the last write, but CloseNotify waits for the stream's end
+	if stream, ok := w.(http.CloseNotifier); ok && r.original.ProtoMajor == 2 {
+		closed := stream.CloseNotify()
+		go func() {
+			<-closed
+			r.conn.set(&r.held, 0)
+		}()
 		return
 	}
 
