@@ -91,11 +91,13 @@ func main() {
 }
 
 // tuneGC sets GOGC to 300, because a call makes much garbage, and Go's default would collect many times a second.
-// Open streams hold much memory and make little garbage, and each has two goroutines. So GOGC falls as the goroutines
-// exceed 3,000, down to 50. At GOGC=300, garbage would take twice as much memory as the streams.
+// Open connections and streams hold much memory, and each has a goroutine or two. So GOGC falls as the goroutines
+// exceed 700, down to 50. At GOGC=300, garbage could take three times as much memory as the connections.
 func tuneGC() {
-	for current, tick := 0, time.Tick(time.Second); ; <-tick {
-		if percent := min(max(300*3000/runtime.NumGoroutine(), 50), 300); percent != current { // SetGCPercent pauses all goroutines
+	current := 0
+	for range time.Tick(250 * time.Millisecond) {
+		percent := min(max(300*700/runtime.NumGoroutine(), 50), 300)
+		if percent != current { // SetGCPercent pauses all goroutines
 			debug.SetGCPercent(percent)
 			current = percent
 		}
