@@ -153,6 +153,10 @@ func (b *Budget) shrink(n *network) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
+	if n.pause == nil {
+		return // the pause ended while the timer fired
+	}
+
 	for next := b.holders.Front(); n.held > n.share/2; {
 		c, _ := next.Value.(*conn)
 		next = next.Next()
