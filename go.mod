@@ -21,6 +21,7 @@ require (
 	github.com/google/uuid v1.6.0 // ids of attempts, in the type that the database has
 	github.com/hashicorp/memberlist v0.7.0 // gossip: who is alive, encrypted
 	github.com/jackc/pgx/v5 v5.12.0 // PostgreSQL and CockroachDB, with pipelined batches
+	github.com/klauspost/compress v1.20.3 // gzip with less CPU time than the standard library's
 	github.com/maypok86/otter/v2 v2.4.0 // a bounded cache without a lock
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/client_model v0.6.3 // the gathered metrics that the status page reads
@@ -77,7 +78,6 @@ require (
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
 	github.com/jackc/puddle/v2 v2.2.3 // indirect
-	github.com/klauspost/compress v1.20.3 // indirect
 	github.com/kylelemons/godebug v1.1.0 // indirect
 	github.com/lib/pq v1.10.9 // indirect
 	github.com/miekg/dns v1.1.73 // indirect

@@ -94,8 +94,17 @@ func (e *entry) invalidate() {
 func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.current.loaded() || e.loads != (bySource[*load]{}) {
-		e.mergeShardLocked(shard, committedAt)
+
+	if !e.current.loaded() && e.loads == (bySource[*load]{}) {
+		return e.current
+	}
+
+	// The writes of one batch push equal shards, and a hot video has 256 shards to sum.
+	cached := e.findLocked(shard.Slot)
+	changed := cached == nil || cached.CounterShard != shard
+
+	e.mergeShardLocked(shard, committedAt)
+	if changed {
 		e.sumLocked()
 	}
 	return e.current

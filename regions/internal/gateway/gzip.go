@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"io"
 	"net/http"
@@ -12,6 +11,7 @@ import (
 	"sync"
 
 	"connectrpc.com/connect"
+	"github.com/klauspost/compress/gzip"
 
 	"likewise/regions/internal/rpc"
 )
@@ -95,9 +95,9 @@ func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 	w.Header().Set("Content-Encoding", "gzip")
 
 	// A gzip.Writer takes 1 MB, so it returns to the pool before a slow client can block the write.
-	var compressed bytes.Buffer
+	compressed := bytes.NewBuffer(make([]byte, 0, len(body)/4))
 	writer, _ := gzipWriters.Get().(*gzip.Writer)
-	writer.Reset(&compressed)
+	writer.Reset(compressed)
 	_, _ = writer.Write(body)
 	_ = writer.Close()
 	gzipWriters.Put(writer)
