@@ -107,7 +107,7 @@ linters:
           allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-store:
-          files: ["**/storage/sqlstore/*.go", "**/storage/preflight/*.go", "!$test"]
+          files: ["**/storage/sqlstore/*.go", "**/storage/statements/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]

@@ -21,7 +21,7 @@ ifeq ($(DB),postgres)
   # Many packages wait for the database more than they compute.
   TEST := go test -count=1 -p 4
 else ifeq ($(DB),cockroach)
-  PACKAGES ?= ./storage/sqlstore ./storage/preflight $(JOB_PACKAGES) ./e2e ./e2e/faults
+  PACKAGES ?= ./storage/sqlstore ./storage/statements $(JOB_PACKAGES) ./e2e ./e2e/faults
   TEST := go run ./deploy/local/cockroach/with go test -count=1 -tags faults -p 1 -timeout 90m
 else
   $(error DB must be postgres or cockroach, not "$(DB)")

@@ -17,7 +17,7 @@
 // A package imports only packages that are listed below it:
 //
 //	changes, erasure, retention, transfer   features that use a Store
-//	sqlstore, preflight                     the Store; checks of a new cluster
+//	sqlstore, statements                    the Store; the list of all SQL statements
 //	groupcommit, projection, reconcile      batches of writes; jobs that maintain the counts
 //	txn, counts, schema                     one transaction; count reads; tables
 //	sqldb                                   connections, statements, SQLSTATEs

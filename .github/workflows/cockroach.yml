@@ -27,7 +27,7 @@ jobs:
       - uses: ./.github/actions/cockroach
         with: {version: "${{ matrix.newer || env.VERSION }}"}
       - run: make test DB=cockroach
-      - run: LIKEWISE_FULL_SIZE=1 make test DB=cockroach PACKAGES="-v -run DeclaredRows ./storage/preflight"
+      - run: LIKEWISE_FULL_SIZE=1 make test DB=cockroach PACKAGES="-v -run DeclaredRows ./storage/statements"
 
   # Nine nodes in three regions, with the delays between them.
   demo:

@@ -63,7 +63,6 @@ type commands struct {
 	Bench     bench.Command     `cmd:"" group:"Plan:" help:"Measure throughput and latency."`
 	BenchNode bench.NodeCommand `cmd:"" group:"Plan:" hidden:"" help:"Run a helper process of bench."`
 	SQL       admin.SQL         `cmd:"" name:"sql" group:"Plan:" help:"Print every SQL statement that a node can send."`
-	Preflight admin.Preflight   `cmd:"" group:"Plan:" help:"Check the query plans and settings of a CockroachDB cluster."`
 
 	Version    cli.Version    `cmd:"" group:"Other:" help:"Print the version."`
 	Completion cli.Completion `cmd:"" group:"Other:" help:"Print a script for shell completion."`

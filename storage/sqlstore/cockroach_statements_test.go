@@ -13,15 +13,15 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
-	"likewise/storage/preflight"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/statements"
 	"likewise/storage/storagetest"
 )
 
-// R45: ListStatements lists every statement that a running process sends.
+// R45: statements.List lists every statement that a running process sends.
 func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -72,17 +72,17 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	require.Greater(t, len(sent), 40)
 	for _, sql := range sent {
 		if sql = normalizeSQL(sql); sql != "" && sql != "CONNECT" { // a ping has no SQL text
-			require.True(t, listed[sql], "missing from ListStatements: %s", sql)
+			require.True(t, listed[sql], "missing from statements.List: %s", sql)
 		}
 	}
 }
 
-// listedSQL returns the normalized SQL of every statement that ListStatements lists for the database.
+// listedSQL returns the normalized SQL of every statement that statements.List lists for the database.
 func listedSQL(t *testing.T, spec schema.Spec, direct string) map[string]bool {
 	t.Helper()
 	at, err := url.Parse(direct)
 	require.NoError(t, err)
-	inventory, err := preflight.ListStatements(sqldb.CockroachDB, spec, strings.TrimPrefix(at.Path, "/"))
+	inventory, err := statements.List(sqldb.CockroachDB, spec, strings.TrimPrefix(at.Path, "/"))
 	require.NoError(t, err)
 	listed := make(map[string]bool, len(inventory))
 	for _, text := range inventory {

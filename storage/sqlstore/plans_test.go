@@ -171,12 +171,12 @@ func analyzedURL(t *testing.T) string {
 }
 
 // R24, R33: a plan that is made for a small table scans nothing, because the plan stays cached while the
-// table grows. Package preflight measures the statements on big tables. The exception
+// table grows. Package statements measures the statements on big tables. The exception
 // is a table that was analyzed while empty: the planner treats scanning it as free.
 // PostgreSQL analyzes such a table again automatically after fifty new rows.
 func TestRequestsLookUpByKey(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise preflight checks CockroachDB's")
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans")
 	for name, url := range map[string]func(*testing.T) string{
 		"a new database":         func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
 		"analyzed with few rows": analyzedURL,
@@ -191,7 +191,7 @@ func TestRequestsLookUpByKey(t *testing.T) {
 // The negative control: without the settings, the planner scans.
 func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise preflight checks CockroachDB's")
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans")
 	url := analyzedURL(t)
 	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
 	require.NotEmpty(t, scansOnRequestPath(t, url, generic, settingsOf(sqldb.PoolWrite)), "read connections")

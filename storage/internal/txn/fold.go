@@ -87,8 +87,6 @@ type Plan struct {
 	Replies []Reply
 }
 
-func allWaiting(int) bool { return true }
-
 // ErrAbandoned is the reply to a write whose caller has given up, or will time out before
 // the commit. The transaction omitted the write.
 var ErrAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)

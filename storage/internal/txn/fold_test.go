@@ -174,3 +174,5 @@ func TestFoldDeltasFollowRows(t *testing.T) { // R26
 		}
 	})
 }
+
+func allWaiting(int) bool { return true }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/storage/preflight"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/statements"
 )
 
 // SQL is the command "sql".
@@ -22,7 +22,7 @@ type SQL struct {
 
 // Help implements kong.HelpProvider.
 func (*SQL) Help() string {
-	return `Print one statement a line, with its purpose and the regions that it touches. "likewise preflight" checks the plans of these statements on a CockroachDB cluster.
+	return `Print one statement a line, with its purpose and the regions that it touches.
 
 Example:
   likewise sql --regions eu,us,ap`
@@ -43,14 +43,14 @@ func (c *SQL) Run(std cli.Streams) error {
 	if err := spec.Validate(); err != nil { // only the goal is still unchecked
 		return cli.Usagef("--survive: %w", err)
 	}
-	statements, err := preflight.ListStatements(sqldb.Dialect(c.DB), spec, cli.DatabaseName(c.DatabaseURL))
+	list, err := statements.List(sqldb.Dialect(c.DB), spec, cli.DatabaseName(c.DatabaseURL))
 	if err != nil {
 		return err
 	}
 	if c.JSON {
-		return cli.PrintJSON(std.Out, statements)
+		return cli.PrintJSON(std.Out, list)
 	}
-	for _, statement := range statements {
+	for _, statement := range list {
 		if _, err := fmt.Fprintln(std.Out, statement); err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 //go:build faults
 
-package preflight_test
+package statements_test
 
 import (
 	"context"
@@ -23,12 +23,12 @@ import (
 	"likewise/storage"
 	"likewise/storage/changes"
 	"likewise/storage/erasure"
-	"likewise/storage/preflight"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
 	"likewise/storage/retention"
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
+	"likewise/storage/statements"
 	"likewise/storage/storagetest"
 	"likewise/storage/transfer"
 )
@@ -69,7 +69,7 @@ func TestCountsViewReadsOnlyRequestedVideos(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile("../../deploy/docs/sql.md")
 	require.NoError(t, err)
-	page := preflight.Statement{Name: "page", SQL: regexp.MustCompile(`SELECT .* ANY \(\$1.*\)`).FindString(string(guide)), Parameters: []string{"TEXT[]"}}
+	page := statements.Statement{Name: "page", SQL: regexp.MustCompile(`SELECT .* ANY \(\$1.*\)`).FindString(string(guide)), Parameters: []string{"TEXT[]"}}
 	conn := storagetest.Conn(t, storagetest.URL(t))
 	storagetest.Exec(t, conn, `INSERT INTO videos (video_id, state, updated_at) SELECT n::TEXT, 1 + n % 3, now() FROM generate_series(1, 40000) AS v (n);
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
@@ -94,7 +94,7 @@ type bigDatabase struct {
 	store    *sqlstore.Store
 	conn     *pgx.Conn
 	checker  *rowChecker
-	declared map[string]preflight.Statement // by name
+	declared map[string]statements.Statement // by name
 }
 
 // loadSQL writes about %[1]d changes, and as many reactions. The slots 0 to 3 hold half of them.
@@ -127,7 +127,7 @@ const writesPerStep = 30
 func newBigDatabase(t *testing.T, rows int) bigDatabase {
 	t.Helper()
 	url := storagetest.URL(t)
-	db := bigDatabase{T: t, conn: storagetest.Conn(t, url), declared: map[string]preflight.Statement{}}
+	db := bigDatabase{T: t, conn: storagetest.Conn(t, url), declared: map[string]statements.Statement{}}
 	for sql := range strings.SplitSeq(fmt.Sprintf(loadSQL, rows), ";") {
 		storagetest.Exec(t, db.conn, sql)
 	}
@@ -139,7 +139,7 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
 	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })
-	all, err := preflight.ListStatements(db.store.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")
+	all, err := statements.List(db.store.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")
 	require.NoError(t, err)
 	for _, s := range all {
 		if s.MostRows != "" && !slices.Contains(s.Indexes, "none") {

@@ -1,4 +1,4 @@
-package preflight
+package statements
 
 import (
 	"fmt"
@@ -14,9 +14,9 @@ import (
 type Statement struct {
 	// Kind is the statement's category, such as write or heartbeat. Name identifies the statement.
 	// If the SQL differs by region, there is one Statement for each region, and Region is set.
-	Kind   StatementKind `json:"kind"`
-	Name   string        `json:"name"`
-	Region string        `json:"region,omitempty"`
+	Kind   Kind   `json:"kind"`
+	Name   string `json:"name"`
+	Region string `json:"region,omitempty"`
 	// Purpose describes the statement in one or more sentences.
 	Purpose string `json:"purpose"`
 	// Regions says which regions the statement touches.
@@ -34,37 +34,33 @@ type Statement struct {
 	SQL string `json:"sql"`
 }
 
-// StatementKind says when a statement is sent. The kind of a file in sql/ is its folder.
-type StatementKind string
+// Kind says when a statement is sent. The kind of a file in sql/ is its folder.
+type Kind string
 
-// The occasions on which an SQL statement is sent, in the order in which ListStatements lists them.
+// The occasions on which an SQL statement is sent, in the order in which List lists them.
 const (
-	kindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
-	kindSchema      StatementKind = "schema"      // by migrate
-	kindPlan        StatementKind = "plan"        // by topology apply
-	kindSession     StatementKind = "session"     // the settings of a connection
-	kindStart       StatementKind = "start"       // at startup and on later refreshes
-	kindTransaction StatementKind = "transaction" // to begin, configure or end a transaction
-	kindWrite       StatementKind = "write"       // in a write transaction
-	kindVideo       StatementKind = "video"       // in a transaction that changes a video's state
-	kindRead        StatementKind = "read"        // strong reads on the primary
-	kindHeartbeat   StatementKind = "heartbeat"   // periodically by each node, on the primary
-	kindFollower    StatementKind = "follower"    // stale reads in the node's region
-	kindBackground  StatementKind = "background"  // by background jobs, through sqldb.Tx
-	kindCheck       StatementKind = "check"       // by consistency checks that an operator runs
-	kindPreflight   StatementKind = "checklist"   // by Check, in addition to its EXPLAINs
+	kindOperator    Kind = "operator"    // by hand, with rights that Likewise does not ask for
+	kindSchema      Kind = "schema"      // by migrate
+	kindPlan        Kind = "plan"        // by topology apply
+	kindSession     Kind = "session"     // the settings of a connection
+	kindStart       Kind = "start"       // at startup and on later refreshes
+	kindTransaction Kind = "transaction" // to begin, configure or end a transaction
+	kindWrite       Kind = "write"       // in a write transaction
+	kindVideo       Kind = "video"       // in a transaction that changes a video's state
+	kindRead        Kind = "read"        // strong reads on the primary
+	kindHeartbeat   Kind = "heartbeat"   // periodically by each node, on the primary
+	kindFollower    Kind = "follower"    // stale reads in the node's region
+	kindBackground  Kind = "background"  // by background jobs, through sqldb.Tx
+	kindCheck       Kind = "check"       // by consistency checks that an operator runs
 )
 
 // sampleTimestamp is a placeholder for the timestamp of a stale read.
 const sampleTimestamp = "'2026-11-30 10:15:07+00:00'"
 
-// statementVariants holds the values that are filled into the SQL templates: the regions, the name of
-// the column that holds a row's region, and the timestamp of a stale read.
+// statementVariants renders the SQL templates for one dialect, and for each of the regions.
 type statementVariants struct {
 	dialect *sqldb.Traits
 	regions []string
-	column  string
-	staleAt string
 }
 
 // all returns every variant of every statement in sql/.
@@ -87,18 +83,23 @@ func (v statementVariants) ofFile(file, name string) ([]Statement, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
+
 	text, err := parseHeader(string(raw))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	text.Kind, text.Name = StatementKind(path.Base(path.Dir(file))), name
+	text.Kind = Kind(path.Base(path.Dir(file)))
+	text.Name = name
+
 	var texts []Statement
 	for _, s := range v.scopes() {
 		rendered, err := sqldb.Render(sqldb.Files, file, s)
 		if err != nil {
 			return nil, err
 		}
-		text.SQL, text.Region = sqldb.OneLine(rendered), s.Region
+
+		text.SQL = sqldb.OneLine(rendered)
+		text.Region = s.Region
 		text.Parameters = sqldb.Parameters(text.SQL)
 		if !slices.ContainsFunc(texts, func(t Statement) bool { return t.SQL == text.SQL }) {
 			texts = append(texts, text)
@@ -111,9 +112,9 @@ func (v statementVariants) scopes() []sqldb.Scope {
 	d := v.dialect
 	scopes := []sqldb.Scope{{Dialect: d, At: d.FollowAt}}
 	for _, region := range v.regions {
-		scopes = append(scopes, sqldb.Scope{Dialect: d, At: d.FollowAt, Column: v.column, Region: region})
+		scopes = append(scopes, sqldb.Scope{Dialect: d, At: d.FollowAt, Column: sqldb.PlacementColumn(1), Region: region})
 	}
-	return append(scopes, sqldb.Scope{Dialect: d, At: v.staleAt})
+	return append(scopes, sqldb.Scope{Dialect: d, At: sampleTimestamp})
 }
 
 // parseHeader parses the leading comment of an SQL file: the purpose, then the indexes or fully
@@ -126,6 +127,7 @@ func parseHeader(raw string) (Statement, error) {
 		if !ok {
 			break
 		}
+
 		if list, is := strings.CutPrefix(words, "Index: "); is {
 			t.Indexes = parseHeaderList(list)
 		} else if list, is := strings.CutPrefix(words, "Reads all of "); is {
@@ -138,6 +140,7 @@ func parseHeader(raw string) (Statement, error) {
 			purpose = append(purpose, words)
 		}
 	}
+
 	t.Purpose = strings.Join(purpose, " ")
 	if t.Purpose == "" || t.Regions == "" || t.MostRows == "" || t.Indexes == nil && t.FullScans == nil {
 		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index, rows and regions, as %q, %q, %q, %q",

@@ -1,6 +1,6 @@
 //go:build faults
 
-package preflight_test
+package statements_test
 
 import (
 	"context"
@@ -19,15 +19,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"likewise/storage/preflight"
 	"likewise/storage/sqldb"
+	"likewise/storage/statements"
 	"likewise/storage/storagetest"
 )
 
 // rowChecker is a pgx tracer. Before a connection sends a statement, rowChecker runs the statement with EXPLAIN
 // ANALYZE on that connection, and rolls it back. So the arguments, the session settings and the data are real.
 type rowChecker struct {
-	statements sync.Map          // preflight.Statement by SQL
+	statements sync.Map          // statements.Statement by SQL
 	sizes      *strings.Replacer // replaces the names in a bound, such as video_rows, with numbers
 
 	mu       sync.Mutex
@@ -49,9 +49,9 @@ func (*rowChecker) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndDa
 func (*rowChecker) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
 func (*rowChecker) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
-func (c *rowChecker) find(q *pgx.QueuedQuery) (preflight.Statement, bool) {
+func (c *rowChecker) find(q *pgx.QueuedQuery) (statements.Statement, bool) {
 	found, _ := c.statements.Load(sqldb.OneLine(q.SQL))
-	s, ok := found.(preflight.Statement)
+	s, ok := found.(statements.Statement)
 	return s, ok
 }
 
@@ -126,7 +126,7 @@ func evaluate(bound string, args []any) (int64, error) {
 
 // rowsRead runs a statement with EXPLAIN ANALYZE. It prepares the statement, so that PostgreSQL uses the
 // generic plan, as for a node. EXECUTE takes no parameters, so the database first quotes the arguments.
-func rowsRead(ctx context.Context, conn *pgx.Conn, s preflight.Statement, args []any) (rows int64, plan string, err error) {
+func rowsRead(ctx context.Context, conn *pgx.Conn, s statements.Statement, args []any) (rows int64, plan string, err error) {
 	name, values := pgx.Identifier{s.Name + s.Region}, ""
 	if _, err := conn.Prepare(ctx, name[0], s.SQL); err != nil {
 		return 0, "", err

@@ -1,4 +1,4 @@
-package preflight
+package statements
 
 import (
 	"fmt"
@@ -192,8 +192,9 @@ func changedTwice(t Statement) (found []string) {
 }
 
 func isGlobal(table string) bool {
-	locality, _ := localityOf(table, "")
-	return locality == "GLOBAL"
+	return slices.Contains([]string{
+		"videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports",
+	}, table)
 }
 
 func mixedLocalities(t Statement) (found []string) {

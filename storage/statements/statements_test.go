@@ -1,4 +1,4 @@
-package preflight
+package statements
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ func contiguous(regions []string) (homes storage.SlotRegions) {
 
 func listedStatements(t *testing.T, dialect sqldb.Dialect, regions int) []Statement {
 	t.Helper()
-	texts, err := ListStatements(dialect, schema.Spec{Homes: contiguous(regionNames(regions))}, "likewise")
+	texts, err := List(dialect, schema.Spec{Homes: contiguous(regionNames(regions))}, "likewise")
 	require.NoError(t, err)
 	return texts
 }
@@ -55,7 +55,7 @@ func golden(t *testing.T, file, text string) {
 }
 
 // R42, R45: the golden files hold the exact text of every statement that can be sent.
-func TestListStatementsMatchesGoldenFiles(t *testing.T) {
+func TestListMatchesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
 		for _, regions := range []int{1, 3, 5} {
@@ -73,7 +73,7 @@ func TestListStatementsMatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-func TestListStatementsHasNoDuplicates(t *testing.T) {
+func TestListHasNoDuplicates(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
 		seen := map[string]bool{}
@@ -109,9 +109,9 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 	}
 }
 
-// ListStatements must cover every string literal of the listed packages that starts like SQL. A
+// List must cover every string literal of the listed packages that starts like SQL. A
 // literal may be a whole statement, a format string or a prefix.
-func TestListStatementsCoversSQLLiterals(t *testing.T) {
+func TestListCoversSQLLiterals(t *testing.T) {
 	t.Parallel()
 	var sent []string
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
@@ -120,7 +120,7 @@ func TestListStatementsCoversSQLLiterals(t *testing.T) {
 		}
 	}
 	found := 0
-	for at, sql := range statementsInSource(t, ".", "groupcommit", "sqldb", "internal/txn", "internal/counts", "schema", "sqlstore", "preflight") {
+	for at, sql := range statementsInSource(t, ".", "groupcommit", "sqldb", "internal/txn", "internal/counts", "schema", "sqlstore", "statements") {
 		found++
 		pattern := literalPattern(sql)
 		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no listed statement matches %q", at, sql)

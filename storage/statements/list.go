@@ -1,4 +1,4 @@
-package preflight
+package statements
 
 import (
 	"cmp"
@@ -14,13 +14,13 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// ListStatements lists every statement that Likewise can send to a database with this schema,
-// ordered by kind. Topology plans are represented by examples: serving from a new region,
-// moving rows to it, and changing the survival goal. The list omits the EXPLAIN forms that
-// Check sends.
-func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
+// List returns every statement that Likewise can send to a database with this schema, ordered by kind.
+// Examples represent the topology plans: serving from a new region, moving rows to that region, and
+// changing the survival goal.
+func List(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
 	d := dialect.Traits().WithSchema(spec.Name)
 	spec.Roles = true
+
 	steps, err := spec.Statements(dialect, database)
 	if err != nil {
 		return nil, err
@@ -28,34 +28,37 @@ func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([
 	if spec.Name.IsPublic() { // migrate creates the schema public if the operator has dropped it
 		steps = append(steps, schema.CreateSchema(spec.Name))
 	}
-	all := append(operatorStatements(d), stepStatements(kindSchema, "migrate", steps)...)
+
 	plans, err := examplePlans(spec, dialect, database)
 	if err != nil {
 		return nil, err
 	}
-	all = append(all, plans...)
-	all = append(all, sessionStatements(d)...)
-	all = append(all, fixedStatements(d)...)
-	statements := statementVariants{dialect: d, column: sqldb.PlacementColumn(1), staleAt: sampleTimestamp}
+
+	variants := statementVariants{dialect: d}
 	if dialect == sqldb.CockroachDB {
-		statements.regions = spec.Homes.Regions()
+		variants.regions = spec.Homes.Regions()
 	}
-	texts, err := statements.all()
+	fromFiles, err := variants.all()
 	if err != nil {
 		return nil, err
 	}
-	all = append(all, texts...)
+
+	migration := stepStatements(kindSchema, "migrate", steps)
+	all := slices.Concat(operatorStatements(d), migration, plans, sessionStatements(d), fixedStatements(d), fromFiles)
 	sortByKind(all)
 	return all, nil
 }
 
 // stepStatements converts the SQL steps of a migration or region change to numbered Statements.
-func stepStatements(kind StatementKind, name string, steps []schema.Step) []Statement {
+func stepStatements(kind Kind, name string, steps []schema.Step) []Statement {
 	texts := make([]Statement, len(steps))
 	for i, step := range steps {
 		texts[i] = Statement{
-			Kind: kind, Name: fmt.Sprintf("%s %d", name, i+1),
-			Purpose: step.Purpose, Regions: "all", SQL: sqldb.OneLine(step.SQL),
+			Kind:    kind,
+			Name:    fmt.Sprintf("%s %d", name, i+1),
+			Purpose: step.Purpose,
+			Regions: "all",
+			SQL:     sqldb.OneLine(step.SQL),
 		}
 		if step.Rewrites != "" {
 			texts[i].FullScans = []string{step.Rewrites}
@@ -75,30 +78,42 @@ func examplePlans(spec schema.Spec, dialect sqldb.Dialect, database string) ([]S
 	for slot := range storage.Slots / (len(spec.Homes.Regions()) + 1) {
 		more[storage.Slots-1-slot] = addedRegion
 	}
+
 	serve := examplePlan{name: "serve", from: layout, want: schema.Target{Served: more}}
 	if dialect != sqldb.CockroachDB {
 		return serve.statements()
 	}
+
 	layout.Cluster = append(slices.Clone(layout.Cluster), addedRegion)
 	serve.from = layout
-	goal := schema.SurviveZone
-	if layout.Survive == schema.SurviveZone {
-		goal = schema.SurviveRegion
-	}
+
+	// moved is the layout after the plan "move". A later plan drops the old region columns.
 	moved := layout
-	moved.Regions, moved.Epoch, moved.Served, moved.Placement, moved.Placed = layout.Cluster, 2, more, 2, more
+	moved.Regions = layout.Cluster
+	moved.Epoch = 2
+	moved.Served = more
+	moved.Placement = 2
+	moved.Placed = more
 	moved.Tables = slices.Clone(layout.Tables)
 	for i := range moved.Tables {
-		moved.Tables[i].RegionColumn, moved.Tables[i].Columns = sqldb.PlacementColumn(2), []string{sqldb.PlacementColumn(1), sqldb.PlacementColumn(2)}
+		moved.Tables[i].RegionColumn = sqldb.PlacementColumn(2)
+		moved.Tables[i].Columns = []string{sqldb.PlacementColumn(1), sqldb.PlacementColumn(2)}
 	}
+
 	examples := []examplePlan{
 		serve,
 		{name: "move", from: layout, want: schema.Target{Served: more, MoveRows: true}},
 		{name: "move, later", from: moved, want: schema.Target{Served: more, MoveRows: true}},
 	}
+
+	goal := schema.SurviveZone
+	if layout.Survive == schema.SurviveZone {
+		goal = schema.SurviveRegion
+	}
 	if goal.Check(len(layout.Regions)) == nil {
 		examples = append(examples, examplePlan{name: "survive", from: layout, want: schema.Target{Served: spec.Homes, Survive: goal}})
 	}
+
 	var all []Statement
 	for _, example := range examples {
 		texts, err := example.statements()
@@ -127,6 +142,7 @@ func (p examplePlan) statements() ([]Statement, error) {
 	if err != nil {
 		return nil, fmt.Errorf("example %q: %w", p.name, err)
 	}
+
 	return stepStatements(kindPlan, p.name, plan.Steps), nil
 }
 
@@ -136,6 +152,7 @@ func operatorStatements(d *sqldb.Traits) []Statement {
 	if d.Name != sqldb.CockroachDB {
 		return nil
 	}
+
 	return []Statement{{
 		Kind: kindOperator, Name: "pipelining", Regions: "none", SQL: sqldb.PipelineAdvice,
 		Purpose: "Run in the system tenant. Lets a batch wait for one quorum, instead of one for each statement.",
@@ -152,26 +169,32 @@ func fixedStatements(d *sqldb.Traits) []Statement {
 		{Kind: kindTransaction, Name: "begin a snapshot", Purpose: "Begins a background job's read transaction.", SQL: d.BeginSnapshot},
 		{Kind: kindTransaction, Name: "commit", Purpose: "Commits a write transaction, in its second round trip.", SQL: sqldb.CommitSQL},
 		{Kind: kindTransaction, Name: "rollback", Purpose: "Rolls back a write transaction.", SQL: sqldb.RollbackSQL},
-		{Kind: kindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT, in the same pipeline.", SQL: d.Clock},
+		{Kind: kindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT.", SQL: d.Clock},
 		{Kind: kindRead, Name: "now", Purpose: "Reads the database's clock.", SQL: d.Now},
 		{Kind: kindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
 		{Kind: kindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
 		{Kind: kindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
 		{Kind: kindCheck, Name: "unbounded", Purpose: "Allows a check to run long.", SQL: d.Unbounded},
 	}
+
 	if d.Name == sqldb.CockroachDB {
-		all = append(all,
-			Statement{Kind: kindStart, Name: "pipelining", Purpose: "Reads how many writes of one statement the cluster pipelines.", SQL: sqldb.ShowClusterSetting + sqldb.PipelineSetting},
-			Statement{Kind: kindStart, Name: "pipelining, old name", Purpose: "Reads the pipelining limit under its name in older releases.", SQL: sqldb.ShowClusterSetting + sqldb.LegacyPipelineSetting},
-			Statement{Kind: kindPreflight, Name: "plans with values", Purpose: "Sets the plan mode that the pools use.", SQL: planWithValues},
-			Statement{Kind: kindPreflight, Name: "gateway", Purpose: "Reads the gateway's region.", SQL: showGateway},
-			Statement{Kind: kindPreflight, Name: "zone of slots", Purpose: "Reads how long old versions of heads are kept.", SQL: showZone + d.Schema.Prefix() + "slots"},
-			Statement{Kind: kindPreflight, Name: "zone of counter_shards", Purpose: "Reads how long old versions of counts stay readable.", SQL: showZone + d.Schema.Prefix() + "counter_shards"},
-		)
+		all = append(all, Statement{
+			Kind:    kindStart,
+			Name:    "pipelining",
+			Purpose: "Reads how many writes of one statement the cluster pipelines.",
+			SQL:     sqldb.ShowClusterSetting + sqldb.PipelineSetting,
+		}, Statement{
+			Kind:    kindStart,
+			Name:    "pipelining, old name",
+			Purpose: "Reads the pipelining limit under its name in older releases.",
+			SQL:     sqldb.ShowClusterSetting + sqldb.LegacyPipelineSetting,
+		})
 	}
 	all = append(all, postgresStatements(d)...)
+
 	for i := range all {
-		all[i].SQL, all[i].Regions = sqldb.OneLine(all[i].SQL), "none"
+		all[i].SQL = sqldb.OneLine(all[i].SQL)
+		all[i].Regions = "none"
 	}
 	return all
 }
@@ -182,13 +205,26 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 	if d.Name != sqldb.PostgreSQL {
 		return nil
 	}
-	const local = "Behind a pooler, the first statement of a transaction."
-	all := []Statement{
-		{Kind: kindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pgsession.LogInSQL},
-		{Kind: kindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: pgsession.OldestSnapshotSQL},
-	}
-	for _, r := range d.PoolKinds() {
-		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pgsession.LocalSQL(d.Settings(r, sqldb.DefaultTimeouts()))})
+
+	all := []Statement{{
+		Kind:    kindStart,
+		Name:    "log in",
+		Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.",
+		SQL:     pgsession.LogInSQL,
+	}, {
+		Kind:    kindCheck,
+		Name:    "oldest snapshot",
+		Purpose: "Finds the oldest snapshot that keeps dead rows.",
+		SQL:     pgsession.OldestSnapshotSQL,
+	}}
+
+	for _, pool := range d.PoolKinds() {
+		all = append(all, Statement{
+			Kind:    kindTransaction,
+			Name:    "settings of " + string(pool),
+			Purpose: "Behind a pooler, the first statement of a transaction.",
+			SQL:     pgsession.LocalSQL(d.Settings(pool, sqldb.DefaultTimeouts())),
+		})
 	}
 	return all
 }
@@ -197,12 +233,15 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 // sends these settings when it opens a connection.
 func sessionStatements(d *sqldb.Traits) []Statement {
 	var all []Statement
-	for _, r := range d.PoolKinds() {
-		settings := d.Settings(r, sqldb.DefaultTimeouts())
+	for _, pool := range d.PoolKinds() {
+		settings := d.Settings(pool, sqldb.DefaultTimeouts())
 		for _, name := range slices.Sorted(maps.Keys(settings)) {
 			all = append(all, Statement{
-				Kind: kindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",
-				Regions: "none", SQL: "SET " + name + " = " + sqldb.Literal(settings[name]),
+				Kind:    kindSession,
+				Name:    string(pool) + " " + name,
+				Purpose: "A setting of connections as " + string(pool) + ".",
+				Regions: "none",
+				SQL:     "SET " + name + " = " + sqldb.Literal(settings[name]),
 			})
 		}
 	}
@@ -211,9 +250,9 @@ func sessionStatements(d *sqldb.Traits) []Statement {
 
 // sortByKind sorts statements by kind, and keeps their order within a kind.
 func sortByKind(texts []Statement) {
-	order := []StatementKind{
+	order := []Kind{
 		kindOperator, kindSchema, kindPlan, kindSession, kindStart, kindTransaction,
-		kindWrite, kindVideo, kindRead, kindHeartbeat, kindFollower, kindBackground, kindCheck, kindPreflight,
+		kindWrite, kindVideo, kindRead, kindHeartbeat, kindFollower, kindBackground, kindCheck,
 	}
 	slices.SortStableFunc(texts, func(a, b Statement) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
@@ -226,9 +265,11 @@ func (t Statement) String() string {
 	if t.Region != "" {
 		label += " in " + t.Region
 	}
+
 	about := strings.TrimSuffix(t.Purpose, ".")
 	if t.MostRows != "" {
 		about += ". Most rows read: " + t.MostRows
 	}
+
 	return t.SQL + "; -- " + label + ": " + about + ". Regions accessed: " + t.Regions + "."
 }
