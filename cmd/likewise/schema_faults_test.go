@@ -69,22 +69,22 @@ func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	f := newFixtures(t)
 	address := f.database(t, "eu")
 	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
-	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
+	const downgrade = "DELETE FROM likewise_versions; INSERT INTO likewise_versions VALUES (0, 0, 'old'); DROP TABLE audits"
 
-	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion)
+	storagetest.Exec(t, storagetest.Conn(t, address), downgrade)
 	requireOutput(t, cli.StatusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
-	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion) // fails unless migrate has added both
+	storagetest.Exec(t, storagetest.Conn(t, address), downgrade) // fails unless migrate has added the table
 	requireLike(t, startNode(t, f.singleNode(address)), "upgraded")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := schema.CurrentVersion().Number
-	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
+	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, ''); ALTER TABLE nodes RENAME TO renamed", own+1, own))
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
 	requireLike(t, startNode(t, f.singleNode(address)), "newer")
 
-	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
+	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, '')", own+2, own+1))
 	for _, args := range [][]string{migrate, f.singleNode(address), f.clusterNode("eu-1", address)} {
 		requireOutput(t, cli.StatusFailed, "binary is too old", args...)
 	}

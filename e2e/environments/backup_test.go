@@ -111,7 +111,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 	// After the backup, the site changes its data and rights, an operator drops a table, and a newer release migrates.
 	storagetest.Exec(t, conn, `INSERT INTO posts VALUES ('dog'); GRANT SELECT ON video_counts TO app;
 		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
-		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 2)`)
+		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 1, '')`)
 	onSameServer = strings.ReplaceAll(onSameServer, "likewise_owner", "old_owner")
 	require.Regexp(t, "(?s)does not know.*public.newer_index.*a newer release had migrated", sh.run(t, onSameServer))
 	requireRestored(n, admin)
@@ -199,8 +199,13 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 			script: restore + "--yes likewise.dump", want: `"audits_by_time" already exists`,
 		},
 		{
-			prepare: "INSERT INTO likewise_versions VALUES (999, 2)", undo: "DELETE FROM likewise_versions WHERE version = 999",
+			prepare: "INSERT INTO likewise_versions VALUES (999, 1, '')", undo: "DELETE FROM likewise_versions WHERE version = 999",
 			script: dump + "; " + restore + "--yes bad.dump", want: "does not have schema version",
+		},
+		{
+			prepare: "UPDATE likewise_versions SET schema_hash = reverse(schema_hash)",
+			undo:    "UPDATE likewise_versions SET schema_hash = reverse(schema_hash)",
+			script:  dump + "; " + restore + "--yes bad.dump", want: "other table definitions",
 		},
 		{
 			prepare: "ALTER TABLE audits RENAME cause TO other", undo: "ALTER TABLE audits RENAME other TO cause",

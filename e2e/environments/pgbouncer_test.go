@@ -171,10 +171,7 @@ func TestPgBouncerCommitsAreSynchronousAndSessionsStayUnchanged(t *testing.T) {
 		before := column[string](t, b.direct, sessionState)
 		require.Contains(t, before, "synchronous_commit=off")
 		b.commitEveryKind(t, cluster.Config{})
-		// Only CREATE INDEX CONCURRENTLY may commit asynchronously: it runs outside a transaction, so it cannot use SET
-		// LOCAL. The index is still durable, because the migration's last commit is synchronous and flushes all earlier
-		// WAL.
-		require.Subset(t, []string{"CREATE INDEX"}, b.writtenWith(t, "off"))
+		require.Empty(t, b.writtenWith(t, "off"))
 		require.Subset(t, b.writtenWith(t, "on"), auditTargets)
 
 		nodeSessions, reused := column[int](t, b.direct, "SELECT DISTINCT pid FROM audit.writes"), false

@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"strings"
+	"text/template"
 
 	"github.com/jackc/pgx/v5"
 
@@ -33,10 +34,14 @@ type ddlData struct {
 	dialect *sqldb.Traits
 	homes   storage.SlotRegions
 	column  string
-	// migrated is true if an earlier migration finished. Settings that an operator may have
-	// changed since then are not applied again.
-	migrated bool
+
+	// FirstMigration is true until a migration has completed. Only the first migration applies the table
+	// settings that an operator may change later.
+	FirstMigration bool
 }
+
+// CockroachDB reports whether the templates are rendered for CockroachDB.
+func (b ddlData) CockroachDB() bool { return b.dialect.Name == sqldb.CockroachDB }
 
 // Schema returns the SQL schema's name and a dot, which templates put before a table name.
 func (b ddlData) Schema() string { return b.dialect.Schema.Prefix() }
@@ -61,18 +66,20 @@ func (b ddlData) Homes(slot string) string {
 			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
 			continue
 		}
+
 		fmt.Fprintf(&when, " WHEN %s <= %d THEN %s", slot, end.Last, sqldb.Literal(end.Region))
 		if last { // the only range; a CASE without ELSE could be NULL
 			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
 		}
 	}
+
 	return "CASE" + when.String() + " END"
 }
 
 // Region returns the SQL definition of the column that holds a row's region, or "" on PostgreSQL. The column is
 // computed from the slot. Every key contains the slot, so CockroachDB finds a row without searching other regions.
 func (b ddlData) Region(slot string) string {
-	if b.dialect.Name != sqldb.CockroachDB {
+	if !b.CockroachDB() {
 		return ""
 	}
 	return "\n    " + b.regionColumn(slot) + ","
@@ -85,7 +92,7 @@ func (b ddlData) regionColumn(slot string) string {
 // Global returns the CockroachDB clause that makes a table fast to read in every region, but slow to
 // write. It is empty on PostgreSQL.
 func (b ddlData) Global() string {
-	if b.dialect.Name != sqldb.CockroachDB {
+	if !b.CockroachDB() {
 		return ""
 	}
 	return " LOCALITY GLOBAL"
@@ -94,45 +101,58 @@ func (b ddlData) Global() string {
 // ByRow returns the CockroachDB clause that stores each row of a table in its slot's region. It is empty
 // on PostgreSQL.
 func (b ddlData) ByRow() string {
-	if b.dialect.Name != sqldb.CockroachDB {
+	if !b.CockroachDB() {
 		return ""
 	}
 	return " LOCALITY REGIONAL BY ROW AS " + b.column
 }
 
 // Patterns for all migration files, and for the files that record which region stores each slot.
-// onceMigrations is the suffix of files with initial settings, which an operator may change later.
 const (
 	allMigrations       = "migrations/*.sql"
 	placementMigrations = "migrations/00_*.sql"
-	onceMigrations      = "_once"
 )
 
 // steps renders the migration files that match pattern. The files create the tables and insert
 // their initial rows.
 func (b ddlData) steps(pattern string) ([]Step, error) {
 	var steps []Step
-	for file, name := range b.dialect.SQLFiles(migrationFiles, pattern) {
-		if b.migrated && strings.HasSuffix(name, onceMigrations) {
-			continue
-		}
-		step, err := render(file, b)
+	for file := range b.dialect.SQLFiles(migrationFiles, pattern) {
+		fileSteps, err := render(file, b)
 		if err != nil {
 			return nil, err
 		}
-		steps = append(steps, step)
+		steps = append(steps, fileSteps...)
 	}
+
 	return steps, nil
 }
 
-// render executes a file's template with data and returns the result as a step.
-func render(file string, data any) (Step, error) {
-	raw, _ := migrationFiles.ReadFile(file) // Render returns the error
-	text, err := sqldb.Render(migrationFiles, file, data)
-	return Step{Purpose: leadingComment(string(raw)), SQL: text}, err
+// render executes a file's template with data, and returns a step for each statement. An empty line
+// separates two statements. The comment before a statement becomes the step's purpose.
+func render(file string, data any) ([]Step, error) {
+	parsed, err := template.ParseFS(migrationFiles, file)
+	if err != nil {
+		return nil, err
+	}
+
+	var text strings.Builder
+	if err := parsed.Execute(&text, data); err != nil {
+		return nil, err
+	}
+
+	var steps []Step
+	for paragraph := range strings.SplitSeq(text.String(), "\n\n") {
+		statement := strings.TrimSpace(paragraph)
+		if statement != "" {
+			steps = append(steps, Step{Purpose: leadingComment(statement), SQL: sqldb.StripComments(statement)})
+		}
+	}
+
+	return steps, nil
 }
 
-// leadingComment returns the comment at the start of an SQL file, on one line.
+// leadingComment returns the comment at the start of an SQL statement, on one line.
 func leadingComment(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {
@@ -142,6 +162,7 @@ func leadingComment(text string) string {
 		}
 		lines = append(lines, strings.TrimSpace(words))
 	}
+
 	return strings.Join(lines, " ")
 }
 

@@ -51,8 +51,8 @@ func TestSchemaMatchesGoldenFiles(t *testing.T) {
 
 func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
 	t.Parallel()
-	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (ADD COLUMN IF NOT EXISTS|CONFIGURE ZONE|SET \()|` +
-		`CREATE INDEX (CONCURRENTLY )?IF NOT EXISTS|CREATE OR REPLACE VIEW|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN (IF NOT EXISTS|INSERT .* DO NOTHING; END)|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
+	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (CONFIGURE ZONE|SET \()|` +
+		`CREATE INDEX IF NOT EXISTS|CREATE OR REPLACE VIEW|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN (IF NOT EXISTS|INSERT .* DO NOTHING; END)|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
 		for _, regions := range deployments() {
 			steps, err := schema.Spec{Homes: storagetest.HomesOf(regions...), Roles: true}.Statements(dialect, "likewise")

@@ -49,6 +49,7 @@ func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error)
 	if err := s.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
+
 	var steps []Step
 	if dialect == sqldb.CockroachDB {
 		steps = append(newDatabase(database, s.Homes.Regions(), s.survival()), disableSchemaLock())
@@ -56,15 +57,23 @@ func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error)
 	if !s.Name.IsPublic() {
 		steps = append(steps, CreateSchema(s.Name))
 	}
-	tables, err := ddlData{dialect: dialect.Traits().WithSchema(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1)}.steps(allMigrations)
+
+	ddl := ddlData{dialect: dialect.Traits().WithSchema(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1), FirstMigration: true}
+	tables, err := ddl.steps(allMigrations)
 	if err != nil {
 		return nil, err
 	}
 	steps = append(steps, tables...)
+
 	if s.Roles {
-		steps = append(steps, roleSteps(dialect.Traits().WithSchema(s.Name), database)...)
+		steps = append(steps, roleSteps(ddl.dialect, database)...)
 	}
 	return steps, nil
+}
+
+// CreateSchema returns the statement that creates the SQL schema for Likewise's tables, if that schema is missing.
+func CreateSchema(name sqldb.SchemaName) Step {
+	return Step{Purpose: "The schema that holds all tables.", SQL: "CREATE SCHEMA IF NOT EXISTS " + name.Identifier()}
 }
 
 // scriptHeader warns that a script describes a new database: running the script again reverts
@@ -90,6 +99,7 @@ func (s Spec) Script(dialect sqldb.Dialect, database string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if dialect == sqldb.CockroachDB {
 		return scriptHeader + operatorAdvice + Script(steps), nil
 	}
@@ -103,12 +113,14 @@ func Script(steps []Step) string {
 		if i > 0 {
 			text.WriteString("\n")
 		}
+
 		fmt.Fprintf(&text, "-- %s\n", step.Purpose)
 		if step.Rewrites != "" {
 			fmt.Fprintf(&text, "-- This rewrites %s.\n", step.Rewrites)
 		}
 		fmt.Fprintf(&text, "%s;\n", step.SQL)
 	}
+
 	return text.String()
 }
 
@@ -131,98 +143,94 @@ func (m Manager) Migrate(ctx context.Context, spec Spec) error {
 	if spec.Survive != "" && m.Dialect() == sqldb.PostgreSQL {
 		return fmt.Errorf("migrate: %w", ErrSinglePrimary)
 	}
+
 	d, err := m.connectSchemaDB(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.close(ctx)
+
 	if err := d.migrate(ctx, spec); err != nil {
 		return fmt.Errorf("migrate: %w", m.AsConnectError(ctx, err))
 	}
 	return nil
 }
 
-// migrate creates or upgrades the tables and, if requested, the roles. It skips the tables if the schema
-// is newer than this binary, whose statements could recreate objects that a later release has removed.
+// migrate creates or upgrades the tables and, if requested, the roles.
 func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
-	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
+	stored, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
 	if err != nil {
 		return err
 	}
-	if version.Number > CurrentVersion().Number {
-		err = version.Check()
-	} else {
-		err = d.migrateTables(ctx, spec)
-	}
-	if err != nil || !spec.Roles {
+	if err := stored.check(); errors.Is(err, ErrBinaryTooOld) || errors.Is(err, ErrSchemaDiffers) {
 		return err
+	}
+
+	// In a newer schema, this binary's statements could recreate objects that a later release has removed.
+	if stored.Number <= CurrentVersion().Number {
+		if err := d.migrateTables(ctx, spec, stored); err != nil {
+			return err
+		}
+	}
+
+	if !spec.Roles {
+		return nil
 	}
 	return d.runAll(ctx, roleSteps(d.sql.Traits, d.database()))
 }
 
 // migrateTables creates or upgrades the tables. It changes nothing if another application's
 // table has the name of a Likewise table.
-func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
-	plan := ddlData{dialect: d.sql.Traits, homes: spec.Homes, column: sqldb.PlacementColumn(1)}
-	existing, err := d.existingTables(ctx, plan)
+func (d *schemaDB) migrateTables(ctx context.Context, spec Spec, stored Version) error {
+	ddl := ddlData{dialect: d.sql.Traits, homes: spec.Homes, column: sqldb.PlacementColumn(1), FirstMigration: stored == Version{}}
+
+	existing, err := d.existingTables(ctx, ddl)
 	if err != nil {
 		return err
 	}
+
 	if len(existing) == 0 { // only for a missing schema: even with IF NOT EXISTS, CREATE SCHEMA needs a right on the database
 		if err := d.run(ctx, CreateSchema(d.sql.Traits.Schema)); err != nil {
 			return err
 		}
 	}
-	if d.sql.Traits.Name == sqldb.CockroachDB {
-		if plan, err = d.ensurePlacement(ctx, spec, plan); err != nil {
+
+	if ddl.CockroachDB() {
+		placement, err := d.ensurePlacement(ctx, spec, ddl)
+		if err != nil {
 			return err
 		}
+		ddl.homes = placement.Homes
+		ddl.column = sqldb.PlacementColumn(placement.Number)
 	}
-	steps, err := plan.steps(allMigrations)
+
+	steps, err := ddl.steps(allMigrations)
 	if err != nil {
 		return err
 	}
+
 	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.isApplied(step.SQL) }))
 }
 
-// ensurePlacement adds a new database's regions, and records which region stores each slot. It returns
-// the values for the migration's SQL templates. They follow the recorded regions, not spec, because
-// another migration may have recorded different regions first.
-func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData) (ddlData, error) {
+// ensurePlacement adds a new database's regions, and records which region stores each slot. It returns the
+// recorded placement. That placement differs from spec if another migration recorded other regions first.
+func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, ddl ddlData) (sqldb.StoredPlacement, error) {
 	if err := d.run(ctx, disableSchemaLock()); err != nil {
-		return plan, err
+		return sqldb.StoredPlacement{}, err
 	}
+
 	current, err := d.placement(ctx)
 	if err != nil {
-		return plan, err
+		return current, err
 	}
 	if current.Number > 0 {
-		plan = plan.withPlacement(current)
-		if plan.migrated, err = d.isMigrated(ctx); err != nil {
-			return plan, err
-		}
-		return plan, d.checkSurvivalGoal(ctx, spec.Survive)
+		return current, d.checkSurvivalGoal(ctx, spec.Survive)
 	}
-	if err := d.initDatabase(ctx, spec, plan); err != nil {
-		return plan, err
-	}
-	current, err = d.placement(ctx)
-	return plan.withPlacement(current), err
-}
 
-// withPlacement returns a copy of b that generates tables for the given placement of slots in regions.
-func (b ddlData) withPlacement(current sqldb.StoredPlacement) ddlData {
-	b.homes, b.column = current.Homes, sqldb.PlacementColumn(current.Number)
-	return b
-}
-
-// isMigrated reports whether an earlier migration has finished, which a filled topology table shows.
-func (d *schemaDB) isMigrated(ctx context.Context) (bool, error) {
-	_, err := scanTopology(d.conn.Query(ctx, d.sql.Text(sqldb.ReadTopology)))
-	if errors.Is(err, sqldb.ErrNoSchema) {
-		return false, nil
+	if err := d.initDatabase(ctx, spec, ddl); err != nil {
+		return current, err
 	}
-	return err == nil, err
+	return d.placement(ctx)
 }
 
 // checkSurvivalGoal returns a SurvivalError if goal is set and differs from the database's
@@ -231,20 +239,26 @@ func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
 	if goal == "" {
 		return nil
 	}
-	layout, err := d.observeDatabase(ctx)
-	if err == nil && layout.Survive != goal {
-		err = &SurvivalError{layout.Survive}
-	}
-	return err
-}
 
-// initDatabase sets the database's regions and survival goal, and records which region stores each slot.
-// It must run before the first REGIONAL BY ROW table is created.
-func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) error {
 	layout, err := d.observeDatabase(ctx)
 	if err != nil {
 		return err
 	}
+	if layout.Survive != goal {
+		return &SurvivalError{layout.Survive}
+	}
+
+	return nil
+}
+
+// initDatabase sets the database's regions and survival goal, and records which region stores each slot.
+// It must run before the first REGIONAL BY ROW table is created.
+func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, ddl ddlData) error {
+	layout, err := d.observeDatabase(ctx)
+	if err != nil {
+		return err
+	}
+
 	goal := spec.survival()
 	if spec.Survive == "" && layout.Survive == SurviveRegion {
 		goal = SurviveRegion // the default never lowers the goal
@@ -253,10 +267,12 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) er
 	if err != nil {
 		return err
 	}
-	first, err := plan.steps(placementMigrations)
+
+	first, err := ddl.steps(placementMigrations)
 	if err != nil {
 		return err
 	}
+
 	return d.runAll(ctx, append(steps, first...))
 }
 
@@ -265,6 +281,7 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) er
 func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
+
 	t, err := sqldb.RetryRead(ctx, m.Reads, func() (t storage.Topology, err error) {
 		_, err = m.ReadsCheck.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
 			t, err = scanTopology(rows, nil)
@@ -272,6 +289,7 @@ func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 		}, m.SQL.Text(sqldb.ReadTopology))
 		return t, err
 	})
+
 	switch {
 	case errors.Is(err, sqldb.ErrNoSchema), sqldb.IsUndefinedTable(err):
 		return storage.Topology{}, sqldb.ErrNoSchema
@@ -290,6 +308,7 @@ func scanTopology(rows pgx.Rows, _ error) (t storage.Topology, err error) { // F
 	var slot int64
 	var region string
 	var written time.Time
+
 	_, err = pgx.ForEachRow(rows, []any{&t.Epoch, &slot, &region, &written}, func() error { return read.Put(slot, region) })
 	switch {
 	case sqldb.IsUndefinedTable(err) || err == nil && read.Complete() != nil:
@@ -297,6 +316,8 @@ func scanTopology(rows pgx.Rows, _ error) (t storage.Topology, err error) { // F
 	case err != nil:
 		return storage.Topology{}, err
 	}
-	t.Regions, t.Origin = read.Regions, written.UTC().Format(time.RFC3339Nano)
+
+	t.Regions = read.Regions
+	t.Origin = written.UTC().Format(time.RFC3339Nano)
 	return t, nil
 }

@@ -40,10 +40,12 @@ func (p Plan) HasDDL() bool {
 var (
 	// ErrSinglePrimary means that the caller asked to move rows or set a survival goal on
 	// PostgreSQL.
-	ErrSinglePrimary = errors.New("on PostgreSQL the primary stores all rows, and replication determines which failures it survives: only the region that serves a slot can be changed")
+	ErrSinglePrimary = errors.New("on PostgreSQL the primary stores all rows, and replication determines which failures it survives: " +
+		"only the region that serves a slot can be changed")
 
 	// ErrTopologyChanged means that the topology changed after the plan was made.
-	ErrTopologyChanged = errors.New("the topology changed after this plan was made: another plan was applied, or this one already was: make a new one")
+	ErrTopologyChanged = errors.New("the topology changed after this plan was made: " +
+		"another plan was applied, or this one already was: make a new one")
 )
 
 // Plan returns the steps from the layout to the target. It returns a RegionsError if
@@ -75,10 +77,12 @@ func (l Layout) Plan(want Target) (Plan, error) {
 	if l.Dialect != sqldb.CockroachDB {
 		return l.planPostgreSQL(want)
 	}
+
 	p := planner{Layout: l, want: want}
 	if err := errors.Join(p.planRegions(), p.planRowMoves(), p.planEpoch()); err != nil {
 		return Plan{}, fmt.Errorf("plan: %w", err)
 	}
+
 	p.dropUnusedColumns()
 	p.advise()
 	return p.plan, nil
@@ -88,10 +92,14 @@ func (l Layout) planPostgreSQL(want Target) (Plan, error) {
 	if want.MoveRows || want.Survive != "" {
 		return Plan{}, fmt.Errorf("plan: %w", ErrSinglePrimary)
 	}
+
 	p := planner{Layout: l, want: want}
-	err := p.planEpoch()
+	if err := p.planEpoch(); err != nil {
+		return Plan{}, err
+	}
+
 	p.adviseServing()
-	return p.plan, err
+	return p.plan, nil
 }
 
 // planner collects the SQL statements and operator notes for one change of a database's regions.
@@ -117,12 +125,18 @@ func (p *planner) planRegions() error {
 	if err := goal.Check(len(p.Regions) + len(without(wanted, p.Regions))); err != nil {
 		return err
 	}
+
 	steps, err := p.regionSteps(wanted, goal)
-	p.add(steps...)
-	if goal == SurviveZone && p.Survive == SurviveRegion {
-		p.note("After this the loss of a region makes its rows unavailable until it is back: writes to its slots fail, and counts that include them become stale.")
+	if err != nil {
+		return err
 	}
-	return err
+	p.add(steps...)
+
+	if goal == SurviveZone && p.Survive == SurviveRegion {
+		p.note("After this the loss of a region makes its rows unavailable until it is back: " +
+			"writes to its slots fail, and counts that include them become stale.")
+	}
+	return nil
 }
 
 // targetPlacement returns the version number for the desired placement of rows in regions. If that
@@ -131,6 +145,7 @@ func (p *planner) targetPlacement() (number int64, begun bool) {
 	if !p.want.MoveRows || p.want.Served == p.Placed {
 		return p.Placement, true
 	}
+
 	highest := p.Placement
 	for _, move := range p.Pending {
 		if move.Homes == p.want.Served {
@@ -138,6 +153,7 @@ func (p *planner) targetPlacement() (number int64, begun bool) {
 		}
 		highest = max(highest, move.Number)
 	}
+
 	return highest + 1, false
 }
 
@@ -148,19 +164,25 @@ func (p *planner) planRowMoves() error {
 	if !p.want.MoveRows {
 		return nil
 	}
+
 	number, begun := p.targetPlacement()
 	text := planData{
 		ddlData:   ddlData{dialect: p.Dialect.Traits().WithSchema(p.Schema), homes: p.want.Served, column: sqldb.PlacementColumn(number)},
-		Placement: number, InForce: p.Placement, Before: p.Epoch,
+		Placement: number,
+		InForce:   p.Placement,
+		Before:    p.Epoch,
 	}
+
 	if !begun {
 		if err := p.render("move", text); err != nil {
 			return err
 		}
 	}
+
 	for i, table := range p.Tables {
 		p.moveTable(table, slotColumns()[i].slot, text.ddlData)
 	}
+
 	if number == p.Placement {
 		return nil
 	}
@@ -179,6 +201,7 @@ func (p *planner) moveTable(table Table, slot string, to ddlData) {
 			Rewrites: table.Name,
 		})
 	}
+
 	if table.RegionColumn == to.column {
 		return
 	}
@@ -198,9 +221,12 @@ func (p *planner) planEpoch() error {
 	if p.epochRaised || p.want.Served == p.Served {
 		return nil
 	}
+
 	return p.render("epoch", planData{
 		ddlData:   ddlData{dialect: p.Dialect.Traits().WithSchema(p.Schema), homes: p.want.Served},
-		Placement: p.Placement, InForce: p.Placement, Before: p.Epoch,
+		Placement: p.Placement,
+		InForce:   p.Placement,
+		Before:    p.Epoch,
 	})
 }
 
@@ -211,12 +237,16 @@ func (p *planner) dropUnusedColumns() {
 	if len(p.plan.Steps) > 0 {
 		return
 	}
+
 	for _, table := range p.Tables {
 		for _, column := range table.Columns {
 			number := placementNumber(column)
-			if column == table.RegionColumn || number == 0 || number == p.Placement || number > p.Placement && !p.want.MoveRows {
+			inUse := column == table.RegionColumn || number == p.Placement
+			mayBeResumed := number > p.Placement && !p.want.MoveRows
+			if number == 0 || inUse || mayBeResumed {
 				continue
 			}
+
 			p.add(Step{
 				Purpose: fmt.Sprintf("Drops the region column of %s for placement %d.", table.Name, number),
 				SQL:     fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", p.Schema.Prefix()+identifier(table.Name), column),
@@ -231,20 +261,27 @@ func (p *planner) advise() {
 	if p.RunningChanges != "" && p.plan.HasDDL() {
 		p.note("Running schema changes: %s. They may make some listed steps unnecessary; apply waits for them first.", p.RunningChanges)
 	}
+
 	p.adviseServing()
+
 	if tables := p.rewrittenTables(); len(tables) > 0 {
-		p.note("This rewrites %s: every row is read and written again. That takes hours for billions of rows, needs up to three times their space, and competes with requests. Nodes keep serving. See SHOW JOBS for progress.", strings.Join(tables, ", "))
+		p.note("This rewrites %s: every row is read and written again. "+
+			"That takes hours for billions of rows, needs up to three times their space, and competes with requests. "+
+			"Nodes keep serving. See SHOW JOBS for progress.", strings.Join(tables, ", "))
 		p.note("When all nodes have read the new epoch, the same plan drops the old columns.")
 	}
+
 	if !p.want.MoveRows {
 		p.adviseRemoteRows()
 	}
 	if number := p.unfinishedPlacement(); number > 0 && !p.want.MoveRows {
 		p.note("Placement %d was started but is not active. --move-rows resumes it, or abandons it if you name other regions.", number)
 	}
+
 	for _, region := range p.Regions {
 		if region != p.Primary && !slices.Contains(p.want.Served[:], region) && !slices.Contains(p.Placed[:], region) {
-			p.note("Region %s neither serves nor is home to a slot. It holds only replicas: ALTER DATABASE %s DROP REGION %s removes it.", region, identifier(p.Database), identifier(region))
+			p.note("Region %s neither serves nor is home to a slot. It holds only replicas: ALTER DATABASE %s DROP REGION %s removes it.",
+				region, identifier(p.Database), identifier(region))
 		}
 	}
 }
@@ -273,8 +310,10 @@ func (p *planner) adviseRemoteRows() {
 			remote++
 		}
 	}
+
 	if remote > 0 {
-		p.note("%d slots are served by a region that does not store their rows: each of their writes crosses regions until --move-rows moves the rows.", remote)
+		p.note("%d slots are served by a region that does not store their rows: "+
+			"each of their writes crosses regions until --move-rows moves the rows.", remote)
 	}
 }
 
@@ -307,21 +346,31 @@ func (t planData) Epoch() int64 { return t.Before + 1 }
 // render adds the SQL of a template in migrations/topology to the plan. That SQL writes no row if
 // another plan was applied first, and Apply then returns ErrTopologyChanged.
 func (p *planner) render(file string, text planData) error {
-	step, err := render("migrations/topology/"+file+".sql", text)
-	step.writesRows = true
-	p.add(step)
-	return err
+	steps, err := render("migrations/topology/"+file+".sql", text)
+	if err != nil {
+		return err
+	}
+
+	for _, step := range steps {
+		step.writesRows = true
+		p.add(step)
+	}
+	return nil
 }
 
 // AdviseServing tells the operator where to start nodes and where nodes may be stopped, given the region
 // that serves each slot before and after a change.
 func AdviseServing(before, after storage.SlotRegions) (notes []string) {
-	old, serving := before.Regions(), after.Regions()
-	if fresh := without(serving, old); len(fresh) > 0 {
-		notes = append(notes, fmt.Sprintf("Run nodes in %s once the new epoch is active. Until they are up, the next region serves their slots.", strings.Join(fresh, ", ")))
+	if added := without(after.Regions(), before.Regions()); len(added) > 0 {
+		notes = append(notes, fmt.Sprintf("Run nodes in %s once the new epoch is active. "+
+			"Until they are up, the next region serves their slots.", strings.Join(added, ", ")))
 	}
-	if gone := without(old, serving); len(gone) > 0 {
-		notes = append(notes, fmt.Sprintf("Nodes in %s serve no slot once the new epoch is active. They keep running, can restart, and forward writes to the serving regions. Stop them when no client calls them any more.", strings.Join(gone, ", ")))
+
+	if removed := without(before.Regions(), after.Regions()); len(removed) > 0 {
+		notes = append(notes, fmt.Sprintf("Nodes in %s serve no slot once the new epoch is active. "+
+			"They keep running, can restart, and forward writes to the serving regions. "+
+			"Stop them when no client calls them any more.", strings.Join(removed, ", ")))
 	}
+
 	return notes
 }

@@ -38,29 +38,37 @@ func (m Manager) PlanRestore(ctx context.Context, contents string) (plan Restore
 	if m.Dialect() != sqldb.PostgreSQL {
 		return plan, errors.New("the database is CockroachDB: use its statement RESTORE")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ddlRetryTime)
 	defer cancel()
+
 	d, err := m.connectSchemaDB(ctx)
 	if err != nil {
 		return plan, err
 	}
 	defer d.close(ctx)
+
 	ddl := ddlData{dialect: d.sql.Traits}
 	tables, indexes, err := ddl.relations()
 	if err != nil {
 		return plan, err
 	}
-	if plan.Entries, err = selectEntries(contents, d.sql.Traits.Schema, tables, indexes); err != nil {
+
+	plan.Entries, err = selectEntries(contents, d.sql.Traits.Schema, tables, indexes)
+	if err != nil {
 		return plan, err
 	}
+
 	existing, err := d.existingTables(ctx, ddl)
 	if err != nil {
 		return plan, err
 	}
+
 	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
 	if err != nil {
 		return plan, err
 	}
+
 	plan.Replaces = slices.ContainsFunc(tables, func(name string) bool { return existing[name] != nil })
 	plan.IsNewer = version.Number > CurrentVersion().Number
 	err = plan.render(d.sql.Traits.Schema, tables, indexes)
@@ -94,14 +102,23 @@ func (m Manager) Restore(ctx context.Context, plan RestorePlan, script io.Reader
 func (p *RestorePlan) render(schema sqldb.SchemaName, tables, indexes []string) error {
 	script := template.Must(template.New("restore").Parse(restoreTemplate))
 	data := map[string]any{
-		"Schema": schema.Identifier(), "Tables": strings.Join(tables, ","), "Indexes": strings.Join(indexes, ","),
-		"Version": CurrentVersion().Number, "IsNewer": p.IsNewer,
+		"Schema":  schema.Identifier(),
+		"Tables":  strings.Join(tables, ","),
+		"Indexes": strings.Join(indexes, ","),
+		"Version": CurrentVersion().Number,
+		"Hash":    CurrentVersion().Hash,
+		"IsNewer": p.IsNewer,
 	}
+
 	var before, after strings.Builder
 	err := cmp.Or(script.ExecuteTemplate(&before, "before", data), script.ExecuteTemplate(&after, "after", data))
+	if err != nil {
+		return err
+	}
+
 	p.before = before.String()
 	p.after = after.String()
-	return err
+	return nil
 }
 
 // createRelationPattern finds the name of the table, view or index that a migration creates.
@@ -110,6 +127,10 @@ var createRelationPattern = regexp.MustCompile(`^CREATE (?:OR REPLACE VIEW|[A-Z 
 // relations returns the names of Likewise's tables and views, and of its indexes.
 func (b ddlData) relations() (tables, indexes []string, _ error) {
 	steps, err := b.steps(allMigrations)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	for _, step := range steps {
 		switch match := createRelationPattern.FindStringSubmatch(step.SQL); {
 		case match == nil:
@@ -119,42 +140,57 @@ func (b ddlData) relations() (tables, indexes []string, _ error) {
 			tables = append(tables, match[1])
 		}
 	}
-	return tables, indexes, err
+
+	return tables, indexes, nil
 }
 
 // selectEntries returns the lines of "pg_restore --list" that create or fill the named relations. A line looks like
 // "3412; 0 16390 TABLE DATA public videos owner". The line of a constraint names its table first.
 func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []string) (string, error) {
-	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT) ` + schema.String() + ` (` + strings.Join(slices.Concat(tables, indexes), "|") + `) (.*)\n`)
+	const kinds = "TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT"
+	names := strings.Join(slices.Concat(tables, indexes), "|")
+	pattern := regexp.MustCompile(`(?m)^\d+; \d+ \d+ (` + kinds + `) ` + schema.String() + ` (` + names + `) (.*)\n`)
+
 	var entries strings.Builder
-	found, owners, required := map[string]bool{}, map[string]string{}, []string{"reactions", "likewise_versions"}
+	found := map[string]bool{}
+	owners := map[string]string{}
+	required := []string{"reactions", "likewise_versions"}
+
 	for _, match := range pattern.FindAllStringSubmatch(contents, -1) {
-		kind, name, owner := match[1], match[2], match[3]
+		kind := match[1]
+		name := match[2]
+		owner := match[3]
+
 		if (kind == "INDEX") != slices.Contains(indexes, name) {
 			continue // another application's object of the same name
 		}
 		if strings.HasSuffix(kind, "CONSTRAINT") {
 			_, owner, _ = strings.Cut(owner, " ")
 		}
+
 		// pg_restore does not quote names, so the table "videos old" looks like the table "videos" with the owner "old ...".
 		// The list is sorted, so the first line with a name has the real owner.
 		owners[name] = cmp.Or(owners[name], owner)
 		if owner != owners[name] {
 			continue
 		}
+
 		entries.WriteString(match[0])
 		found[kind+" "+name] = true
 		if kind == "TABLE" {
 			required = append(required, name)
 		}
 	}
+
 	for _, table := range required {
 		if !found["TABLE "+table] || !found["TABLE DATA "+table] {
-			return "", fmt.Errorf("the backup lacks the table %s.%s or its rows: correct --schema, or use a backup of the whole schema", schema, table)
+			return "", fmt.Errorf("the backup lacks the table %s.%s or its rows: correct --schema, or use a backup of the whole schema",
+				schema, table)
 		}
 		if !found["CONSTRAINT "+table] {
 			return "", fmt.Errorf("the backup lacks the primary key of %s.%s: use a backup with all sections", schema, table)
 		}
 	}
+
 	return entries.String(), nil
 }

@@ -109,6 +109,9 @@ BEGIN
     IF ((SELECT max(version) FROM {{.Schema}}.likewise_versions) <= {{.Version}}) IS NOT TRUE THEN
         RAISE 'the backup does not have schema version {{.Version}} or older: restore it with the release that made it, or a later release';
     END IF;
+    IF EXISTS (SELECT FROM {{.Schema}}.likewise_versions WHERE version = {{.Version}} AND schema_hash <> '{{.Hash}}') THEN
+        RAISE 'a build with other table definitions made the backup: restore it with that build';
+    END IF;
     IF missing IS NOT NULL AND (SELECT max(version) FROM {{.Schema}}.likewise_versions) = {{.Version}} THEN -- an older version has fewer tables
         RAISE 'the backup lacks %: use a backup of the whole schema', missing;
     END IF;

@@ -23,16 +23,8 @@ type schemaDB struct {
 // ddlRetryTime is how long run retries a statement that conflicts with concurrent DDL.
 const ddlRetryTime = 30 * time.Second
 
-func migrationSettings(d *sqldb.Traits) map[string]string {
-	settings := map[string]string{"application_name": string(sqldb.PoolAdmin), "statement_timeout": "0"}
-	if d.Name == sqldb.PostgreSQL {
-		settings["lock_timeout"] = "0" // index builds must wait without a limit; execStep sets a timeout for all other statements
-	}
-	return settings
-}
-
 func (m Manager) connectSchemaDB(ctx context.Context) (*schemaDB, error) {
-	conn, err := m.Connect(ctx, migrationSettings(m.SQL.Traits))
+	conn, err := m.Connect(ctx, map[string]string{"application_name": string(sqldb.PoolAdmin), "statement_timeout": "0"})
 	return &schemaDB{conn: conn, sql: m.SQL}, err
 }
 
@@ -55,8 +47,15 @@ func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 // run executes one SQL statement of a migration or plan, and retries it while it conflicts with
 // concurrent DDL.
 func (d *schemaDB) run(ctx context.Context, step Step) error {
+	sql := step.SQL
+	if d.sql.Traits.Name == sqldb.PostgreSQL {
+		// One message is one transaction. The timeouts end with that transaction, so a connection pooler
+		// cannot pass them on to other clients.
+		sql = d.sql.Text("limit_step") + ";\n" + sql
+	}
+
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
-		tag, err := d.execStep(ctx, step.SQL)
+		tag, err := d.conn.Exec(ctx, sql)
 		if err == nil || d.isConcurrentDDL(sqldb.SQLState(err)) {
 			return tag, err
 		}
@@ -65,6 +64,7 @@ func (d *schemaDB) run(ctx context.Context, step Step) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", firstLine(step.SQL), err)
 	}
+
 	if step.writesRows && tag.RowsAffected() == 0 {
 		return ErrTopologyChanged
 	}
@@ -101,5 +101,6 @@ func (d *schemaDB) placement(ctx context.Context) (sqldb.StoredPlacement, error)
 	if err != nil {
 		return sqldb.StoredPlacement{}, fmt.Errorf("read placement: %w", err)
 	}
+
 	return all[0], nil
 }

@@ -1,9 +1,15 @@
 package schema
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
 )
 
 // These patterns parse the migration files, which declare one column a line and spell types as pg_type
@@ -12,9 +18,7 @@ var (
 	createTablePattern = regexp.MustCompile(`^CREATE TABLE IF NOT EXISTS \S+\.(\w+) `)
 	createViewPattern  = regexp.MustCompile(`^CREATE OR REPLACE VIEW \S+\.(\w+) `)
 	columnLinePattern  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
-	addColumnPattern   = regexp.MustCompile(`^ALTER TABLE \S+\.(\w+) ADD COLUMN IF NOT EXISTS (\w+) `)
-	plainIndexPattern  = regexp.MustCompile(`^CREATE INDEX IF NOT EXISTS (\w+) ON \S+\.(\w+) `)
-	createIndexPattern = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s+ON (\S+)`)
+	createIndexPattern = regexp.MustCompile(`^CREATE INDEX IF NOT EXISTS (\w+) ON \S+\.(\w+) `)
 )
 
 // tableColumns describes the existing relations of a schema: table, then column, then type.
@@ -23,12 +27,58 @@ type tableColumns map[string]map[string]string
 // viewQuery takes the place of a column's name in tableColumns. Its value is the query of a view.
 const viewQuery = "view query"
 
-// add records one column.
-func (t tableColumns) add(table, column, sqlType string) {
-	if t[table] == nil {
-		t[table] = map[string]string{}
+// existingTables reads the schema's tables. It fails if another application's table has a name that
+// Likewise needs. The result is empty only if the schema does not exist.
+func (d *schemaDB) existingTables(ctx context.Context, ddl ddlData) (tableColumns, error) {
+	existing := tableColumns{}
+
+	var table, column, sqlType string
+	rows, _ := d.conn.Query(ctx, d.sql.Text("read_columns"), d.sql.Traits.Schema.String()) // ForEachRow returns the error
+	_, err := pgx.ForEachRow(rows, []any{&table, &column, &sqlType}, func() error {
+		if existing[table] == nil {
+			existing[table] = map[string]string{}
+		}
+		existing[table][column] = sqlType
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read existing tables: %w", err)
 	}
-	t[table][column] = sqlType
+
+	if err := d.refuseSecondInstallation(ctx, existing); err != nil {
+		return nil, err
+	}
+
+	steps, err := ddl.steps(allMigrations)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range steps {
+		if err := existing.checkForeign(step.SQL); err != nil && guard.ForeignTables {
+			return nil, err
+		}
+	}
+
+	return existing, nil
+}
+
+// refuseSecondInstallation returns an error if --schema is unset although Likewise's tables are in a
+// schema other than public. Migrating would create empty tables in public, and every video would show 0 likes.
+func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing tableColumns) error {
+	if d.sql.Traits.Schema != "" || existing["counter_shards"] != nil {
+		return nil
+	}
+
+	var other sqldb.SchemaName
+	if err := d.conn.QueryRow(ctx, d.sql.Text("find_installation")).Scan(&other); err != nil {
+		return err
+	}
+	if other.IsPublic() {
+		return nil
+	}
+
+	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema public for a second installation",
+		other)
 }
 
 // ForeignTableError means that another application's table has a name that Likewise needs.
@@ -38,33 +88,44 @@ func (e *ForeignTableError) Error() string {
 	return fmt.Sprintf("the existing table %q does not belong to Likewise (%s)", e.Table, e.Difference)
 }
 
-// checkForeign returns a ForeignTableError if a CREATE TABLE statement names an existing table with other
-// columns: that table belongs to another application. Additional columns are accepted once Likewise is
-// installed ("topology" or "likewise_versions" exists), because a later migration or the operator may have added
-// them. An existing view belongs to Likewise if it reads the counter shards.
+// checkForeign returns a ForeignTableError if a statement creates a relation whose name another application uses.
+//
+//   - An existing view belongs to Likewise if the view reads the counter shards.
+//   - An existing index can belong to Likewise only if the index's table exists.
+//   - An existing table belongs to Likewise if the table has the declared columns. Once likewise_versions exists,
+//     the table may have more columns, because a later release or the operator may have added them.
 func (t tableColumns) checkForeign(statement string) error {
 	if view := t.existingView(statement); view != "" && !strings.Contains(t[view][viewQuery], "counter_shards") {
 		return &ForeignTableError{Table: view, Difference: "it is not a view of counter_shards"}
 	}
+
+	if match := createIndexPattern.FindStringSubmatch(statement); match != nil && t[match[1]] != nil && t[match[2]] == nil {
+		return &ForeignTableError{Table: match[1], Difference: "it is not an index of " + match[2]}
+	}
+
 	match := createTablePattern.FindStringSubmatch(statement)
 	if match == nil {
 		return nil
 	}
-	table, declared := match[1], columnLinePattern.FindAllStringSubmatch(statement, -1)
+
+	table := match[1]
 	if t[table] == nil {
 		if index := table + "_pkey"; t[index] != nil { // a renamed table keeps the name of its index
 			return &ForeignTableError{Table: index, Difference: "it is not an index of " + table}
 		}
 		return nil
 	}
+
+	declared := columnLinePattern.FindAllStringSubmatch(statement, -1)
 	for _, column := range declared {
 		if !strings.EqualFold(t[table][column[1]], column[2]) {
 			return &ForeignTableError{Table: table, Difference: fmt.Sprintf("it has no column %s of type %s", column[1], column[2])}
 		}
 	}
-	if t["topology"] == nil && t["likewise_versions"] == nil && len(t[table]) > len(declared) {
+	if t["likewise_versions"] == nil && len(t[table]) > len(declared) {
 		return &ForeignTableError{Table: table, Difference: "it has additional columns"}
 	}
+
 	return nil
 }
 
@@ -76,21 +137,11 @@ func (t tableColumns) existingView(statement string) string {
 	return ""
 }
 
-// isApplied reports whether an SQL statement adds a column, an index or a view that already exists. A migration skips
+// isApplied reports whether an SQL statement creates an index or a view that already exists. A migration skips
 // such a statement, because it would change nothing and still lock its table or view against writes.
 func (t tableColumns) isApplied(statement string) bool {
-	if match := plainIndexPattern.FindStringSubmatch(statement); match != nil {
-		return t[match[1]] != nil && t[match[2]] != nil
-	}
-	match := addColumnPattern.FindStringSubmatch(statement)
-	return match != nil && t[match[1]][match[2]] != "" || t.existingView(statement) != ""
-}
-
-// concurrentIndex returns the index that the statement builds concurrently, and its table.
-// Both are empty for other statements.
-func concurrentIndex(statement string) (index, table string) {
 	if match := createIndexPattern.FindStringSubmatch(statement); match != nil {
-		return match[1], match[2]
+		return t[match[1]] != nil
 	}
-	return "", ""
+	return t.existingView(statement) != ""
 }

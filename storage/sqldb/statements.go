@@ -102,7 +102,7 @@ func Render(files fs.FS, name string, data any) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", name, err)
 	}
-	parsed, err := template.New(name).Option("missingkey=error").Parse(stripComments(string(text)))
+	parsed, err := template.New(name).Option("missingkey=error").Parse(StripComments(string(text)))
 	if err != nil {
 		return "", fmt.Errorf("parse %s: %w", name, err)
 	}
@@ -113,7 +113,8 @@ func Render(files fs.FS, name string, data any) (string, error) {
 	return out.String(), nil
 }
 
-func stripComments(text string) string {
+// StripComments removes the comment lines and the last semicolon of an SQL text.
+func StripComments(text string) string {
 	kept := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "--") })
 	return strings.TrimSuffix(strings.TrimSpace(strings.Join(kept, "\n")), ";")
 }

@@ -43,12 +43,14 @@ func TestMigrateWithForeignTableChangesNothing(t *testing.T) {
 	for table, create := range map[string]string{
 		"slots":        foreignSlots,
 		"videos":       "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
-		"heartbeat":    "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
+		"heartbeat":    "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, identity TEXT, host TEXT NOT NULL)",
 		"nodes":        "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
 		"topology":     "CREATE TABLE topology ()",
 		"videos_pkey":  "CREATE TABLE videos (id INT8 PRIMARY KEY); ALTER TABLE videos RENAME TO films",
 		"video_counts": "CREATE VIEW video_counts AS SELECT '' AS video_id, 1::INT8 AS likes, 1::INT8 AS dislikes",
 		"reactions":    "CREATE TYPE reactions AS ENUM ('like')",
+
+		"reactions_by_user": "CREATE TABLE emojis (user_id INT8); CREATE INDEX reactions_by_user ON emojis (user_id)",
 	} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
@@ -64,6 +66,19 @@ func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
 	url := storagetest.URL(t)
 	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
 	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+}
+
+// R47
+func TestSchemaWithAnotherHashIsRefused(t *testing.T) {
+	t.Parallel()
+
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url)
+	require.NoError(t, s.CheckVersion(t.Context()))
+
+	storagetest.Exec(t, storagetest.Conn(t, url), "UPDATE likewise_versions SET schema_hash = 'other'")
+	require.ErrorIs(t, s.CheckVersion(t.Context()), schema.ErrSchemaDiffers)
+	require.ErrorIs(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), schema.ErrSchemaDiffers)
 }
 
 func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30

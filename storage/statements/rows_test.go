@@ -135,7 +135,6 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 	db.checker = &rowChecker{most: map[string]int64{}, problems: map[string]string{}, sizes: strings.NewReplacer(
 		// EXPLAIN rounds the average rows of a recount's 256 loops, which can add half a row for each slot.
 		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep+storage.Slots/2),
-		"versions", size("SELECT count(*) FROM likewise_versions", 0),
 		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
 	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })

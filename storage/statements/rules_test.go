@@ -258,7 +258,7 @@ func unrepeatable(t Statement) (found []string) {
 	if t.Kind != kindSchema && t.Kind != kindPlan {
 		return nil
 	}
-	sql := strings.ReplaceAll(unquoted(t.SQL), " CONCURRENTLY", "")
+	sql := unquoted(t.SQL)
 	for _, pattern := range []string{
 		`CREATE (?:TABLE|DATABASE|INDEX|ROLE|USER) (?:[^I]|I[^F]).*`,
 		`DROP (?:TABLE|COLUMN|INDEX|ROLE|REGION|DATABASE) (?:[^I]|I[^F]).*`,

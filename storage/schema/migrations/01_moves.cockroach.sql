@@ -1,4 +1,5 @@
--- The placements that were started. A number is never reused, so its column has one meaning in every table, even if another process resumes or abandons the move.
+-- The placements that were started.
+-- A number is never reused, so its column has one meaning in every table, even if another process resumes or abandons the move.
 CREATE TABLE IF NOT EXISTS {{.Schema}}moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,

@@ -83,7 +83,7 @@ func ExplainDatabase(flag string, err error) error {
 	switch failed, ok := errors.AsType[*sqldb.ConnectError](err); {
 	case errors.Is(err, sqldb.ErrNoSchema):
 		return FlagErrorf(flag, `the database has no Likewise tables: run "likewise migrate" on it, or correct --schema`)
-	case errors.Is(err, schema.ErrSchemaTooOld), errors.Is(err, schema.ErrBinaryTooOld):
+	case errors.Is(err, schema.ErrSchemaTooOld), errors.Is(err, schema.ErrBinaryTooOld), errors.Is(err, schema.ErrSchemaDiffers):
 		return WrapFlag(flag, err)
 	case ok:
 		return FlagErrorf(flag, "%w; %s", failed, connectAdvice(failed))

@@ -1,5 +1,5 @@
--- The schema version, and the oldest binary that may use it. Both are 0 until a migration has completed.
--- Reads all of likewise_versions: one row for each version.
--- Most rows read: versions.
+-- The schema's version, the oldest binary that may use the schema, and the schema's hash. No row: no migration has completed.
+-- Index: likewise_versions_pkey.
+-- Most rows read: 1.
 -- Regions accessed: the local replica.
-SELECT coalesce(max(version), 0)::INT8, coalesce(max(oldest_binary), 0)::INT8 FROM {{.Schema}}likewise_versions;
+SELECT version, oldest_binary, schema_hash FROM {{.Schema}}likewise_versions ORDER BY version DESC LIMIT 1;

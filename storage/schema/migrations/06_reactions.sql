@@ -1,4 +1,6 @@
--- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
+-- The source of truth: one row per (video, user).
+-- reaction 0 is a tombstone.
+-- The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     slot         INT8        NOT NULL,
     video_id     {{.ID}}     NOT NULL,
@@ -13,3 +15,9 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     CONSTRAINT reactions_version_check CHECK (version >= 1),
     CONSTRAINT reactions_counter_slot_check CHECK (counter_slot BETWEEN 0 AND 255)
 ){{.ByRow}};
+
+-- The sweeper finds tombstones by their age.
+CREATE INDEX IF NOT EXISTS reactions_tombstones ON {{.Schema}}reactions (slot, updated_at) WHERE reaction = 0;
+
+-- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
+CREATE INDEX IF NOT EXISTS reactions_by_user ON {{.Schema}}reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';

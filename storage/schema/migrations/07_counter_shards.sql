@@ -11,3 +11,8 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}counter_shards (
     CONSTRAINT counter_shards_likes_check CHECK (likes >= 0),
     CONSTRAINT counter_shards_dislikes_check CHECK (dislikes >= 0)
 ){{.ByRow}};
+
+{{if and .CockroachDB .FirstMigration}}
+-- Keeps old row versions for an hour. A region that is cut off can read counts that far back.
+ALTER TABLE {{.Schema}}counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
+{{end}}

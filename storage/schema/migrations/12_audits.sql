@@ -12,3 +12,9 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}audits (
     created_at      TIMESTAMPTZ NOT NULL,
     CONSTRAINT audits_pkey PRIMARY KEY (video_id, counter_slot, repair)
 ){{.ByRow}};
+
+-- Audit records are listed newest first.
+CREATE INDEX IF NOT EXISTS audits_by_time ON {{.Schema}}audits (created_at, video_id, counter_slot);
+
+-- The audit records of one video are listed newest first.
+CREATE INDEX IF NOT EXISTS audits_by_video ON {{.Schema}}audits (video_id, created_at, counter_slot);

@@ -9,3 +9,10 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}topology (
     CONSTRAINT topology_slot_check CHECK (slot BETWEEN 0 AND 255),
     CONSTRAINT topology_region_check CHECK (region <> '')
 ){{.Global}};
+
+-- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
+INSERT INTO {{.Schema}}topology (epoch, slot, region)
+SELECT 1, slot, {{.Homes "slot"}}
+  FROM generate_series(0, 255) AS s (slot)
+ WHERE NOT EXISTS (SELECT 1 FROM {{.Schema}}topology)
+    ON CONFLICT (epoch, slot) DO NOTHING;

@@ -1,6 +1,0 @@
--- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
-INSERT INTO {{.Schema}}topology (epoch, slot, region)
-SELECT 1, slot, {{.Homes "slot"}}
-  FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM {{.Schema}}topology)
-    ON CONFLICT (epoch, slot) DO NOTHING;
