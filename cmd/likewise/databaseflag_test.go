@@ -14,7 +14,7 @@ func TestRemoteDatabaseWithoutSSLModeIsRefused(t *testing.T) {
 	t.Setenv("PGSSLMODE", "")
 	serve := "serve --region eu --dev-secret --database-url "
 	for _, command := range []string{
-		serve, serve + "postgres://localhost/x --read-url", serve + "postgres://localhost/x --follower-url",
+		serve, serve + "postgres://localhost/x --follower-url",
 		"migrate --regions eu --database-url", "topology plan --database-url", "verify --all --addr localhost:1 --database-url",
 	} {
 		args := strings.Fields(command)

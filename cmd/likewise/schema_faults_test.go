@@ -32,7 +32,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
 	prefix := schema.RolePrefix(admin.Config().Database, "like")
-	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole} {
+	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole} {
 		name := prefix + role
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[role] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
@@ -41,7 +41,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
-	n := startNode(t, f.singleNode(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
+	n := startNode(t, f.singleNode(as[sqldb.WriteRole]))
 	requireLike(t, n, "cat")
 	requireOutput(t, cli.StatusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 

@@ -78,14 +78,14 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		})
 	}
 	start := func(name string, more ...string) *running {
-		return startProcess(t, f.clusterNode(name, databaseURL("write"), append(more, "--read-url", databaseURL("read"), "--ops-listen", "127.0.0.1:0",
+		return startProcess(t, f.clusterNode(name, databaseURL("write"), append(more, "--follower-url", databaseURL("read"), "--ops-listen", "127.0.0.1:0",
 			"--tls-cert", f.files.Cert, "--tls-key", f.files.Key, "--deadline", "30s", "--peer-timeout", "30s")...))
 	}
 	peerAddr, err := loopback.FreeAddr(t.Context(), loopback.Host())
 	require.NoError(t, err)
 	first := start("eu-1", "--peer-listen", peerAddr)
 	second := start("eu-2", "--join", first.gossip)
-	for _, use := range []string{"api", "peer", "database", "database_read"} {
+	for _, use := range []string{"api", "peer", "database", "database_follower"} {
 		require.Contains(t, metrics(first), `likewise_certificate_days_left{use="`+use+`"} 29.9`)
 	}
 

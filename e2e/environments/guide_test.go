@@ -30,14 +30,11 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	storagetest.Exec(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
 		FROM generate_series(0, 99999) AS i`)
 	run(t, testcluster.Binary(t), "migrate", "--regions", "eu", "--roles", "--schema", "own", "--database-url", admin)
-	as := func(role string) string {
-		storagetest.Exec(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
-		return withUser(t, admin, role)
-	}
-	writer := as("likewise_likes__own_write")
+	const role = "likewise_likes__own_write"
+	storagetest.Exec(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
+	writer := withUser(t, admin, role)
 	n := startNode(t, cluster.Config{
 		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
-		Args: []string{"--sweep-url", as("likewise_likes__own_sweep"), "--read-url", as("likewise_likes__own_read")},
 	})
 	sh := newShell(t, superuser, "SERVER_URL="+superuser, "SITE_URL="+admin, "ADMIN_URL="+admin,
 		"LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.Addr())

@@ -261,7 +261,7 @@ func TestPgBouncerIsDetectedAtEachURLEvenIfAddedAfterNodeStarts(t *testing.T) {
 		proxy, proxyURL := b.startFaultProxy(t, &dialer)
 		n := startNode(t, cluster.Config{
 			DatabaseURL: proxyURL,
-			Args:        []string{"--read-url", b.url.String(), "--follower-url", b.url.String() + "&connect_timeout=3"},
+			Args:        []string{"--follower-url", b.url.String() + "&connect_timeout=3"},
 		})
 		detections := func() int { return strings.Count(n.log(t), poolerDetected) }
 		require.NoError(t, n.set(t.Context(), like))

@@ -27,12 +27,13 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			require.Regexp(t, "^"+major+`\.`, conn.PgConn().ParameterStatus("server_version"))
 
 			run(t, testcluster.Binary(t), "migrate", "--database-url", primaryURL, "--regions", "eu", "--roles")
-			storagetest.Exec(t, conn, "CREATE USER reader PASSWORD 'reader' IN ROLE likewise_likes_read")
+			storagetest.Exec(t, conn, "CREATE USER writer PASSWORD 'writer' IN ROLE likewise_likes_write")
 			standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 			require.NoError(t, err)
 			n := startNode(t, cluster.Config{
-				DatabaseURL: primaryURL,
-				Args:        []string{"--read-url", withUser(t, primaryURL, "reader"), "--follower-url", standby.URL(databaseName)},
+				DatabaseURL:   primaryURL,
+				DatabaseURLOf: func(string) string { return withUser(t, primaryURL, "writer") },
+				Args:          []string{"--follower-url", standby.URL(databaseName)},
 			})
 			require.NotContains(t, n.log(t), "pooler")
 
@@ -46,7 +47,7 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			verifyAll(t, n.cluster)
 
 			// The metric for the age of the oldest snapshot must include the transactions of all database users,
-			// although the node queries that age as the restricted user "reader". To check that, open a transaction as
+			// although the node queries that age as the restricted user "writer". To check that, open a transaction as
 			// another user.
 			snapshotAge := func() float64 { return n.cluster.Metric(t, n.Node, "likewise_storage_oldest_snapshot_seconds") }
 			storagetest.Exec(t, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")

@@ -48,7 +48,7 @@ type Result struct {
 func (r record) result() Result {
 	result := Result{Cutoff: r.Cutoff, RetainedUntil: r.RetainedUntil}
 	if r.RetainedUntil == nil {
-		result.Warning = "the id stays in the database, because old rows are not deleted: check --sweep-rate and --sweep-url"
+		result.Warning = "the id stays in the database, because old rows are not deleted: check --sweep-rate"
 	} else if r.RetainedUntil.Sub(r.DueAt).Truncate(time.Hour) > 30*24*time.Hour {
 		result.Warning = "the id stays in the database for more than 30 days: check --changes-retention, --tombstone-lifetime and --idempotency-lifetime"
 	}

@@ -225,17 +225,6 @@ func TestEraseSaysHowLongIDStays(t *testing.T) {
 }
 
 // R55
-func TestEraseSaysIDStaysOnlyIfSweepURLIsWrong(t *testing.T) {
-	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "only PostgreSQL detects a --sweep-url of another database")
-	url := storagetest.URL(t)
-	for sweepURL, stays := range map[string]bool{"postgres://sweeper@127.0.0.1:1/down": false, storagetest.URL(t): true} {
-		db := database{TB: t, store: storagetest.Open(t, url, func(c *sqlstore.Config) { c.SweepURL = sweepURL })}
-		require.Equal(t, stays, db.erase(time.Hour).RetainedUntil == nil, sweepURL)
-	}
-}
-
-// R55
 func TestRepeatFindsUserInEachTable(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)

@@ -3,7 +3,6 @@ package erasure
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -120,9 +119,6 @@ func (u Undo) remove(ctx context.Context, before time.Time, prepare func(chunk [
 // complete marks an erasure as complete, and returns its updated row. identity is the database's identity
 // before the first undo. If the identity has changed, the undos may be lost, so complete fails.
 func (e Eraser) complete(ctx context.Context, r record, identity string) (record, error) {
-	if e.Retention > 0 && needsOperator(e.Store.CheckSweep(ctx)) {
-		e.Retention = 0
-	}
 	var updated []record
 	err := e.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
@@ -138,12 +134,4 @@ func (e Eraser) complete(ctx context.Context, r record, identity string) (record
 		return r, errors.New("the database was restarted or restored during the erasure")
 	}
 	return updated[0], nil
-}
-
-// needsOperator reports whether an error of CheckSweep lasts until an operator corrects --sweep-url or its rights.
-// After any other error, such as a timeout, the sweeper retries and still deletes the user's id.
-func needsOperator(err error) bool {
-	refusal, ok := errors.AsType[*sqldb.ConnectError](err)
-	temporary := []sqldb.ConnectReason{sqldb.ReasonUnreachable, sqldb.ReasonStarting, sqldb.ReasonTooManyConnections, sqldb.ReasonOther}
-	return ok && !slices.Contains(temporary, refusal.Reason)
 }

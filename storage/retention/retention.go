@@ -5,7 +5,6 @@ package retention
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -84,8 +83,6 @@ type Sweeper struct {
 	store  *sqldb.DB
 	cfg    Config
 	tables []table
-	// refused is true once the Sweeper has logged that its database role may not delete rows.
-	refused bool
 
 	rows, age, lag *prometheus.GaugeVec
 	deleted        *prometheus.CounterVec
@@ -126,8 +123,7 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 	return s
 }
 
-// Run deletes expired rows until ctx ends. If the database role may not delete, Run only updates the
-// metrics.
+// Run deletes expired rows until ctx ends.
 func (s *Sweeper) Run(ctx context.Context) {
 	interval := max(time.Second, min(30*time.Second, s.cfg.Changes/10, s.cfg.Tombstones/10))
 	failures := failurelog.New(s.cfg.Log, "deleting old rows failed: expired rows use disk space until an automatic retry succeeds", "deleting old rows works again")
@@ -147,19 +143,18 @@ func (s *Sweeper) Run(ctx context.Context) {
 
 // pass deletes expired rows from each table. It reports whether expired rows are left.
 func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
-	mayDelete, failed := s.checkConnection(ctx)
 	idle := true
 	for _, t := range s.tables {
 		slots, err := s.findOverdue(ctx, t)
 		idle = idle && len(slots) == 0
-		if err == nil && mayDelete {
+		if err == nil {
 			slots, err = s.sweepSlots(ctx, t, slots)
 			more = more || len(slots) > 0
 		}
 		failed = cmp.Or(failed, err)
 	}
 
-	if mayDelete && slices.Contains(s.cfg.Slots(), 0) { // one node scans the counter shards of all slots
+	if slices.Contains(s.cfg.Slots(), 0) { // one node scans the counter shards of all slots
 		failed = cmp.Or(failed, s.sweepShards(ctx))
 	}
 
@@ -188,21 +183,6 @@ func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (l
 // pause waits after a batch, so that the deletions stay within Config.Rate.
 func (s *Sweeper) pause(ctx context.Context, deleted int64) {
 	storage.Sleep(ctx, max(minPause, time.Duration(deleted)*time.Second/time.Duration(s.cfg.Rate)))
-}
-
-// checkConnection reports whether the database role may delete rows. It logs missing privileges once,
-// and returns other errors.
-func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err error) {
-	err = s.store.CheckSweep(ctx)
-	if refusal, ok := errors.AsType[*sqldb.ConnectError](err); !ok || refusal.Reason != sqldb.ReasonNoRights {
-		s.refused = s.refused && err != nil
-		return err == nil, err
-	}
-	if !s.refused {
-		s.cfg.Log.Warn(`old rows are not deleted: run "likewise migrate --roles", and set --sweep-url to the sweep role`, zap.Error(err))
-	}
-	s.refused = true
-	return false, nil
 }
 
 // findOverdue returns the node's slots that have expired rows in table t. It also updates the metrics
@@ -251,7 +231,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 // projector needs no change before head.
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, head int64) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
-	err = s.store.Sweep(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+	err = s.store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		found, err := t.readBounds(ctx, tx, []storage.Slot{slot})
 		if err != nil || len(found) == 0 {
 			return err

@@ -2,7 +2,6 @@ package retention
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net/url"
 	"strings"
@@ -13,14 +12,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 	"golang.org/x/sync/errgroup"
 	"pgregory.net/rapid"
 
 	_ "likewise/e2e/harness/fixedseed"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/internal/pgsession"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
@@ -252,42 +249,28 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 }
 
 // R28
-func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
+func TestSweeperNeedsOnlyTheWriteRole(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it makes a role with a password")
-	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
+	storagetest.NeedsPostgreSQL(t, "it gives a role a password")
+
+	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
-	storagetest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
 	migratedRoles, err := db.writer.Roles(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() { // roles belong to the server, so they outlive the test's database
-		roles := strings.Join(append(migratedRoles, name), ", ")
+		roles := strings.Join(migratedRoles, ", ")
 		_, err := db.conn.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+roles+"; DROP ROLE "+roles)
 		require.NoError(t, err)
 	})
+
+	role := schema.RolePrefix(db.conn.Config().Database, "") + sqldb.WriteRole
+	storagetest.Exec(t, db.conn, "ALTER ROLE "+role+" PASSWORD 'secret'")
 	as, err := url.Parse(db.url)
 	require.NoError(t, err)
-	as.User = url.UserPassword(name, "secret")
-	core, logs := observer.New(zap.WarnLevel)
-	db.store, db.cfg.Log = storagetest.Open(t, db.url, func(c *sqlstore.Config) { c.SweepURL = as.String() }).DB, zap.New(core)
+	as.User = url.UserPassword(role, "secret")
+	db.store = storagetest.Open(t, as.String()).DB
 
-	db.sweep(t)
-	db.sweep(t)
-	require.Equal(t, 1, logs.FilterMessageSnippet("--sweep-url").Len())
-	require.Positive(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
-	storagetest.Exec(t, db.conn, "GRANT "+schema.RolePrefix(db.conn.Config().Database, db.store.SQL.Traits.Schema)+sqldb.SweepRole+" TO "+name)
 	require.Zero(t, db.shardsAfterSweep(t))
 	require.Zero(t, db.count(t))
-}
-
-// R28
-func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
-	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "only PostgreSQL detects a --sweep-url of another database")
-	store := storagetest.Store(t, func(c *sqlstore.Config) { c.SweepURL = storagetest.URL(t) })
-	identity := store.Identity()
-	_, err := newSweeper(store, atOnce).pass(t.Context())
-	require.Equal(t, identity, store.Identity())
-	require.ErrorIs(t, err, pgsession.ErrOtherDatabase)
 }

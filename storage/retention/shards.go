@@ -51,7 +51,7 @@ func (s *Sweeper) sweepShards(ctx context.Context) error {
 // the last page, the position returns to the start of the table.
 func (s *Sweeper) sweepShardPage(ctx context.Context) (deleted int, atEnd bool, err error) {
 	var position storage.ShardKey
-	err = s.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+	err = s.store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("retention_read_position").Query(sqldb.ScanInto(new(int), &position.Video, &position.Slot))
 		return nil
 	})
@@ -86,7 +86,7 @@ func (s *Sweeper) sweepShardPage(ctx context.Context) (deleted int, atEnd bool, 
 		next = page[limit-1].ShardKey
 	}
 
-	err = s.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+	err = s.store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		if next != position {
 			tx.Queue("retention_save_position", next.Video, next.Slot) // the lock order is cursors, then counter shards
 		}

@@ -283,7 +283,7 @@ func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	defer cancel()
 
 	t, err := sqldb.RetryRead(ctx, m.Reads, func() (t storage.Topology, err error) {
-		_, err = m.ReadsCheck.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
+		_, err = m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
 			t, err = scanTopology(rows, nil)
 			return err
 		}, m.SQL.Text(sqldb.ReadTopology))

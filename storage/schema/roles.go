@@ -24,10 +24,9 @@ type role struct {
 
 func roles() []role {
 	return []role{
-		{kind: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "A node's writes"},
-		{kind: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
+		{kind: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "Nodes"},
+		{kind: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "Commands that only read"},
 		{kind: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
-		{kind: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
 		{kind: sqldb.SiteRole, pool: sqldb.PoolRead, subject: "A site's own queries"},
 	}
 }

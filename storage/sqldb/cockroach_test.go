@@ -111,9 +111,9 @@ func TestSessionSettings(t *testing.T) { // R57
 
 func TestFollowerURL(t *testing.T) {
 	t.Parallel()
-	cfg := Config{URL: "write", ReadURL: "read"}
+	cfg := Config{URL: "write"}
 	require.Empty(t, postgreSQL().followerURL(cfg), "a primary is not a follower")
-	require.Equal(t, "read", cockroachDB().followerURL(cfg), "every gateway serves follower reads")
+	require.Equal(t, "write", cockroachDB().followerURL(cfg), "every gateway serves follower reads")
 	cfg.FollowerURL = "follower"
 	require.Equal(t, "follower", postgreSQL().followerURL(cfg))
 	require.Equal(t, "follower", cockroachDB().followerURL(cfg))

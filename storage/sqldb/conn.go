@@ -89,9 +89,6 @@ func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, e
 
 // isRetryableRead reports whether a failed read may succeed immediately on another connection.
 func isRetryableRead(err error) bool {
-	if errors.Is(err, pgsession.ErrOtherDatabase) {
-		return true // a new connection updates the identity, or avoids the wrong URL
-	}
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || pgconn.Timeout(err) {
 		return false // the read has used up its time, or no server accepts connections
 	}

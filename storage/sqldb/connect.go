@@ -11,11 +11,9 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/internal/pgsession"
 )
@@ -46,8 +44,6 @@ const (
 	ReasonTooManyConnections
 	// ReasonReadOnly means that the server is a standby, or read-only.
 	ReasonReadOnly
-	// ReasonWrongDatabase means that the URL for reads or sweeps leads to a different database than the URL for writes.
-	ReasonWrongDatabase
 )
 
 // description explains the reason to an operator. It follows "the database at …".
@@ -67,8 +63,6 @@ func (r ConnectReason) description() string {
 		return "the user lacks a right"
 	case ReasonTooManyConnections:
 		return "too many connections"
-	case ReasonWrongDatabase:
-		return "not the database that receives the writes"
 	case ReasonReadOnly:
 		return "the server is a standby, or read-only"
 	default:
@@ -126,9 +120,6 @@ func OneLine(text string) string { return strings.Join(strings.Fields(text), " "
 
 // reasonOf classifies an error by its SQLSTATE or type, never by its text.
 func reasonOf(err error) ConnectReason {
-	if errors.Is(err, pgsession.ErrOtherDatabase) {
-		return ReasonWrongDatabase
-	}
 	if pgsession.IsRefusal(err) {
 		return ReasonReadOnly
 	}
@@ -182,11 +173,6 @@ func isNetworkError(err error) bool {
 type Target struct {
 	Config   *pgx.ConnConfig
 	Timeouts Timeouts
-}
-
-// targetOf returns the database that a pool connects to.
-func (db *DB) targetOf(pool *pgxpool.Pool) Target {
-	return Target{pool.Config().ConnConfig, db.Timeouts}
 }
 
 // connectError returns a ConnectError for the target.
@@ -279,7 +265,7 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pg
 	d, err := Detect(bounded, conn)
 	var poolers map[string]*pgsession.PoolerDetector
 	if err == nil && d.Name == PostgreSQL {
-		poolers = pgsession.PoolerDetectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.FollowerURL, cfg.SweepURL)
+		poolers = pgsession.PoolerDetectors(cfg.Log, cfg.URL, cfg.FollowerURL)
 		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
 	}
 	if err != nil {
@@ -306,37 +292,6 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 		return db.Target.connectError(ReasonReadOnly, nil)
 	}
 	return nil
-}
-
-// checkReader checks that strong reads and writes go to the same database. On PostgreSQL, the login
-// also refuses a copy of the database: see secondURL.
-func (db *DB) checkReader(ctx context.Context) error {
-	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
-	defer cancel()
-	reader := db.targetOf(db.Reads)
-	readID, err := db.databaseID(bounded, db.Reads)
-	if err != nil {
-		return reader.Explain(ctx, err)
-	}
-	writeID, err := db.databaseID(bounded, db.Writes)
-	if err != nil {
-		return db.Target.Explain(ctx, err)
-	}
-	if !readID.Equal(writeID) {
-		return reader.connectError(ReasonWrongDatabase, nil)
-	}
-	return nil
-}
-
-// databaseID returns the creation time of the first topology row, which distinguishes
-// databases. It returns the zero time if there is no topology yet.
-func (db *DB) databaseID(ctx context.Context, pool *pgxpool.Pool) (time.Time, error) {
-	var at time.Time
-	err := pool.QueryRow(ctx, db.SQL.Text(ReadTopology)).Scan(nil, nil, nil, &at)
-	if errors.Is(err, pgx.ErrNoRows) || IsUndefinedTable(err) {
-		return time.Time{}, nil
-	}
-	return at, err
 }
 
 // ErrNoSchema means that Likewise's schema is missing or incomplete.

@@ -19,7 +19,7 @@ import (
 
 // Config has the fields of sqlstore.Config that concern connections. It has no defaults.
 type Config struct {
-	URL, ReadURL, FollowerURL, SweepURL string
+	URL, FollowerURL string
 
 	Schema          SchemaName
 	ReadOnly        bool
@@ -39,13 +39,10 @@ type DB struct {
 	Writes          *pgxpool.Pool
 	Reads           *pgxpool.Pool
 	Admin           *pgxpool.Pool
-	Sweeps          *pgxpool.Pool
 	FollowerPool    *pgxpool.Pool             // follower reads; nil where there is no follower
 	Probes          *pgxpool.Pool             // one connection for trial follower reads, which may hang; CockroachDB only
 	HeartbeatPool   *pgxpool.Pool             // one connection, reserved for the heartbeat
 	Primary         *pgsession.PrimaryTracker // nil on CockroachDB
-	ReadsCheck      *pgsession.PrimaryTracker // checks the statements on Reads; Primary, unless Config.ReadURL is a second URL
-	sweepsCheck     *pgsession.PrimaryTracker // checks the statements on Sweeps
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
@@ -64,8 +61,8 @@ type DB struct {
 }
 
 const (
-	// adminConnections is the number of connections for operator requests and checks.
-	adminConnections = 4
+	// adminConnections is the number of connections for background jobs and for an operator's requests.
+	adminConnections = 5
 	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
 	// overload a recovering server.
 	maxConcurrentLogins = 4
@@ -108,7 +105,6 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
 	lead := &lastPrimary{}
 	db.Primary = db.newTracker()
-	db.ReadsCheck, db.sweepsCheck = db.Primary, db.Primary
 	for _, p := range []struct {
 		pool **pgxpool.Pool
 		role PoolKind
@@ -116,10 +112,9 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		size int
 	}{
 		{pool: &db.Writes, role: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
-		{pool: &db.Reads, role: PoolRead, url: cfg.ReadURL, size: cfg.ReadConnections},
+		{pool: &db.Reads, role: PoolRead, url: cfg.URL, size: cfg.ReadConnections},
 		{pool: &db.FollowerPool, role: PoolFollower, url: d.followerURL(cfg), size: cfg.ReadConnections},
 		{pool: &db.Admin, role: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
-		{pool: &db.Sweeps, role: PoolAdmin, url: cfg.SweepURL, size: 1},
 		{pool: &db.HeartbeatPool, role: poolHeartbeat, url: cfg.URL, size: 1},
 		{pool: &db.Probes, role: poolProbe, url: d.probeURL(cfg), size: 1},
 	} {
@@ -141,9 +136,6 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 			o.accept = pgconn.ValidateConnectTargetSessionAttrsPreferStandby
 		} else if db.Primary != nil {
 			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
-			if p.url != cfg.URL {
-				db.verifySecondURL(p.role, &o)
-			}
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
 			return err
@@ -151,11 +143,6 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	}
 	if err := db.checkWritable(ctx, cfg); err != nil {
 		return err
-	}
-	if cfg.ReadURL != cfg.URL {
-		if err := db.checkReader(ctx); err != nil {
-			return err
-		}
 	}
 	db.ClockOffset = d.clockUncertainty(cfg.MaxClockOffset)
 	db.addLoops(ctx, d, cfg)
@@ -233,7 +220,7 @@ func (db *DB) Now(ctx context.Context) (time.Time, error) {
 
 // resetPools closes the connections to the primary, because they may lead to a former primary.
 func (db *DB) resetPools() {
-	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Admin, db.Sweeps, db.Reads, db.Writes} {
+	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Admin, db.Reads, db.Writes} {
 		if pool != nil {
 			pool.Reset()
 		}
@@ -242,7 +229,7 @@ func (db *DB) resetPools() {
 
 // Close closes all connections. It waits until connections in use are released.
 func (db *DB) Close() {
-	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.Sweeps, db.FollowerPool, db.Reads, db.Writes} {
+	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.FollowerPool, db.Reads, db.Writes} {
 		if pool != nil {
 			pool.Close()
 		}
@@ -273,8 +260,6 @@ type poolOptions struct {
 	tlsSource *tlsreload.Source
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
-	// fallback, if not nil, sends new connections to Config.URL while the pool's own URL is wrong.
-	fallback *secondURL
 	// lastPrimary, if not nil, names the host to try first.
 	lastPrimary *lastPrimary
 	// logins, if not nil, is a semaphore that limits concurrent logins.
@@ -289,9 +274,6 @@ type poolOptions struct {
 // BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	refreshTLS(cfg, o.tlsSource)
-	if o.fallback != nil && o.fallback.isWrong(ctx, cfg) {
-		*cfg, o.pooler = *o.fallback.db.primaryConfig(), o.fallback.db.pooler
-	}
 	rememberHost := func(string) {}
 	switch {
 	case o.lastPrimary != nil:

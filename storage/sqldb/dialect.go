@@ -31,8 +31,7 @@ func (d Dialect) Traits() *Traits {
 	return postgreSQL()
 }
 
-// PoolKind is the purpose of a connection pool. Each kind has its own session settings and only
-// the privileges that it needs.
+// PoolKind is the purpose of a connection pool. Each kind has its own session settings.
 type PoolKind string
 
 // The kinds of connection pools. Each value is the application_name of the pool's sessions.
@@ -144,7 +143,7 @@ func (d *Traits) PoolKinds() []PoolKind {
 // followerURL returns the URL for follower reads, or "" if there is no follower.
 func (d *Traits) followerURL(cfg Config) string {
 	if cfg.FollowerURL == "" && d.FollowerReads {
-		return cfg.ReadURL
+		return cfg.URL
 	}
 	return cfg.FollowerURL
 }

@@ -7,9 +7,9 @@
 //	dialect.go     how the databases differ, with postgres.go and cockroach.go
 //	classify.go    which SQLSTATE means retry, outage or unknown outcome
 //	connect.go     why a connection failed, in words for an operator
-//	identity.go    notices a restored database, and a second URL that leads to another database
+//	identity.go    notices that the database was restarted or restored
 //	heartbeat.go   whether the primary is up
 //	placement.go   in which region CockroachDB stores each slot's rows
 //	tx.go          transactions of background jobs
-//	pgsession/     session settings, connection poolers and the check of the primary on PostgreSQL
+//	rights.go      the rights of each database role
 package sqldb

@@ -5,8 +5,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-
-	"likewise/storage/internal/pgsession"
 )
 
 // Tx is a transaction of a background job on the primary. It runs the statements in
@@ -22,55 +20,46 @@ type Tx struct {
 // COMMIT. The callbacks of those statements run too late to prevent the COMMIT, so a statement must raise
 // an SQL error to abort. Transact does not retry. After an error, the transaction may have committed.
 func (db *DB) Transact(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Traits.Begin, do)
+	return db.transact(ctx, db.Admin, db.SQL.Traits.Begin, do)
 }
 
 // Snapshot is like Transact, but read-only, and all statements see one snapshot. On
 // CockroachDB the snapshot is some seconds old, so that it delays no write.
 func (db *DB) Snapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Traits.BeginSnapshot, do)
+	return db.transact(ctx, db.Admin, db.SQL.Traits.BeginSnapshot, do)
 }
 
 // Read runs do in a transaction, like Transact, but on the read-only connections that serve clients.
 func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Reads, db.ReadsCheck, db.SQL.Traits.Begin, do)
+	return db.transact(ctx, db.Reads, db.SQL.Traits.Begin, do)
 }
 
 // ReadSnapshot is like Snapshot, but on the read-only connections that serve clients.
 func (db *DB) ReadSnapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Reads, db.ReadsCheck, db.SQL.Traits.BeginSnapshot, do)
+	return db.transact(ctx, db.Reads, db.SQL.Traits.BeginSnapshot, do)
 }
 
-// Sweep runs do in a transaction, like Transact, but as the user of Config.SweepURL, which may
-// delete rows.
-func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Sweeps, db.sweepsCheck, db.SQL.Traits.Begin, func(ctx context.Context, tx *Tx) error {
-		if db.sweepsCheck != db.Primary { // check the server first, so that no row of another database is deleted
-			if err := tx.Flush(ctx); err != nil {
-				return err
-			}
-		}
-		return do(ctx, tx)
-	})
-}
-
-func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *pgsession.PrimaryTracker, begin string, do func(context.Context, *Tx) error) error {
+func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, begin string, do func(context.Context, *Tx) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
+
 	conn, err := db.Acquire(ctx, pool)
 	if err != nil {
 		return Unavailable(err)
 	}
 	defer db.Release(ctx, conn)
+
 	tx := &Tx{DB: db, conn: conn, Batch: &pgx.Batch{}}
 	tx.Batch.Queue(begin)
-	tracker.Queue(tx.Batch, &tx.identity)
-	if db.Dialect() == CockroachDB && pool == db.Admin { // the user of another pool may lack the right to read the identity
+	db.Primary.Queue(tx.Batch, &tx.identity)
+	if db.Dialect() == CockroachDB && pool == db.Admin { // only Transact and Snapshot offer Tx.Identity
 		tx.Queue("read_identity").QueryRow(func(row pgx.Row) error { return row.Scan(&tx.identity) })
 	}
+
 	if err := do(ctx, tx); err != nil {
 		return err
 	}
+
 	tx.Batch.Queue(CommitSQL).Exec(ExpectCommit(func() {}))
 	return tx.Flush(ctx)
 }
@@ -85,6 +74,7 @@ func (tx *Tx) Queue(name string, args ...any) *pgx.QueuedQuery {
 	if text == "" {
 		panic("storage: no statement sql/*/" + name + ".sql") //nolint:forbidigo // a bug, and the database would accept the empty text
 	}
+
 	return tx.Batch.Queue(text, args...)
 }
 
@@ -94,6 +84,7 @@ func (tx *Tx) Flush(ctx context.Context) error {
 	if batch.Len() == 0 {
 		return nil
 	}
+
 	tx.Batch = &pgx.Batch{}
 	return Unavailable(Send(ctx, tx.conn, batch))
 }
@@ -118,8 +109,10 @@ func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
 }
 
 // Collect runs one statement in a transaction of its own, and returns its rows.
-// run is DB.Transact, DB.Snapshot, DB.Read, DB.ReadSnapshot or DB.Sweep.
-func Collect[T any](ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any) ([]T, error) {
+// run is DB.Transact, DB.Snapshot, DB.Read or DB.ReadSnapshot.
+func Collect[T any](
+	ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any,
+) ([]T, error) {
 	var all []T
 	err := run(ctx, func(_ context.Context, tx *Tx) error {
 		tx.Queue(name, args...).Query(AppendTo(&all, row))
@@ -128,6 +121,7 @@ func Collect[T any](ctx context.Context, run func(context.Context, func(context.
 	if err != nil {
 		return nil, err
 	}
+
 	return all, nil
 }
 

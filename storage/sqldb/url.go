@@ -158,7 +158,7 @@ func hostPort(host string, port uint16) string {
 func tlsSources(cfg Config) (map[string]*tlsreload.Source, error) {
 	sources := map[string]*tlsreload.Source{}
 	for _, u := range []struct{ use, url string }{
-		{"database", cfg.URL}, {"database_read", cfg.ReadURL}, {"database_follower", cfg.FollowerURL}, {"database_sweep", cfg.SweepURL},
+		{"database", cfg.URL}, {"database_follower", cfg.FollowerURL},
 	} {
 		if u.url == "" || sources[u.url] != nil {
 			continue

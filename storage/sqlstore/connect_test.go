@@ -257,20 +257,6 @@ func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 	require.NoError(t, sqlstore.Config{URL: "host=/run/postgresql user=ann dbname=likewise"}.Validate())
 }
 
-func TestReadURLMustReachPrimary(t *testing.T) { // R4
-	t.Parallel()
-	text := storagetest.URL(t)
-	other := storagetest.URL(t)
-	storagetest.Exec(t, storagetest.Conn(t, other), "UPDATE topology SET created_at = now()") // a copy of the template has the same database id
-	for read, want := range map[string]sqldb.ConnectReason{
-		other:                                  sqldb.ReasonWrongDatabase,
-		storagetest.EmptyURL(t):                sqldb.ReasonWrongDatabase,
-		modifyURL(t, text, "no_such_user", ""): sqldb.ReasonWrongPassword,
-	} {
-		require.Equal(t, want, openError(t, text, func(c *sqlstore.Config) { c.ReadURL = read }).Reason)
-	}
-}
-
 // R57
 func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
 	t.Setenv("PGSSLMODE", "")

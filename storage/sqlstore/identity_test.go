@@ -12,8 +12,6 @@ import (
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/internal/counts"
-	"likewise/storage/sqldb"
-	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -74,16 +72,4 @@ func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	require.NoError(t, server.Restart(t.Context()))
 	wait.Until(t, "the heartbeat notices the restart", func() bool { return s.Identity() != before })
 	requireSetAll(t, s, set("cat", "ann", storage.Like))
-}
-
-// R4: a physical copy differs from the original only in its server's start time.
-func TestReadURLOfPhysicalCopyIsRefusedAtStart(t *testing.T) {
-	t.Parallel()
-	server, here := dedicatedServer(t)
-	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
-	require.NoError(t, err)
-	copied, err := standby.Promote(t.Context())
-	require.NoError(t, err)
-	refused := openError(t, here, func(c *sqlstore.Config) { c.ReadURL = copied.URL("likewise") })
-	require.Equal(t, sqldb.ReasonWrongDatabase, refused.Reason)
 }

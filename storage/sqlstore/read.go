@@ -107,7 +107,7 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
 			all[position-1] = reactionRow{VideoReaction: row, updatedAt: updatedAt.Time}
 		})
-		_, err := s.ReadsCheck.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
+		_, err := s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
 		return all, err
 	})
 }
@@ -116,7 +116,7 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 	return sqldb.RetryRead(ctx, s.Reads, func() (all []reactionRow, err error) {
 		scan := sqldb.AppendTo(&all, scanWithCounts(s.ClockOffset))
-		_, err = s.ReadsCheck.Query(ctx, s.Reads, scan, s.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
+		_, err = s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
 		return all, err
 	})
 }

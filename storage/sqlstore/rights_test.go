@@ -40,21 +40,11 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	require.NoError(t, err)
 	refused := requireConnectError(t, reader.CheckRights(t.Context()))
 	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
-	require.Contains(t, refused.Missing, "UPDATE on slots")
+	require.Subset(t, refused.Missing, []string{"UPDATE on slots", "DELETE on changes"})
 	require.NotContains(t, refused.Missing, "INSERT on changes")
 
-	all := open("GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO $ROLE")
+	all := open("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO $ROLE")
 	require.NoError(t, all.CheckRights(t.Context()))
-}
-
-func TestCheckRightsListsMissingReadRights(t *testing.T) {
-	t.Parallel()
-	text := storagetest.URL(t)
-	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, slots, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
-	store := storagetest.Open(t, text, func(c *sqlstore.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
-	refused := requireConnectError(t, store.CheckRights(t.Context()))
-	require.Equal(t, []string{"SELECT on reactions"}, refused.Missing)
-	require.Equal(t, reader, refused.User)
 }
 
 // R57
@@ -69,7 +59,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		require.NoError(t, owner.Migrate(t.Context(), spec))
 	}
 	prefix := schema.RolePrefix(admin.Config().Database, "")
-	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole}
+	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {
@@ -86,9 +76,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		as[role] = modifyURL(t, at, prefix+role, "")
 	}
 
-	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) {
-		c.ReadURL, c.FollowerURL = as[sqldb.ReadRole], as[sqldb.CountsReaderRole]
-	})
+	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) { c.FollowerURL = as[sqldb.CountsReaderRole] })
 	require.NoError(t, store.CheckRights(t.Context()))
 	_, err := store.Topology(t.Context())
 	require.NoError(t, err)
@@ -115,7 +103,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	require.EqualValues(t, 1, storagetest.Number(t, storagetest.Conn(t, as[sqldb.SiteRole]), "SELECT count(*) FROM video_counts"))
 
 	for role, forbidden := range map[string][]string{
-		sqldb.WriteRole:        {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
+		sqldb.WriteRole:        {"DELETE FROM audits", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
 		sqldb.ReadRole:         {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
 		sqldb.CountsReaderRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
 		sqldb.SiteRole:         {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},

@@ -161,7 +161,6 @@ func TestStandbyInPrimaryURLIsSkipped(t *testing.T) { // R4
 	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
 	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without the standby's lag")
-	require.Equal(t, sqldb.ReasonReadOnly, openError(t, primary, func(c *sqlstore.Config) { c.ReadURL = standby }).Reason)
 }
 
 // CheckRights also checks the follower's database user, and the error names that user.

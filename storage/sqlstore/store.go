@@ -26,17 +26,10 @@ type Config struct {
 	// database nodes in this process's region.
 	URL string
 
-	// ReadURL serves strong reads. It leads to the same database as URL, optionally as a
-	// read-only user. Default: URL.
-	ReadURL string
-
 	// FollowerURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
 	// it names this region's hot standby. If FollowerURL is empty, the primary serves counts.
-	// CockroachDB needs no separate server, so there FollowerURL defaults to ReadURL.
+	// CockroachDB needs no separate server, so there FollowerURL defaults to URL.
 	FollowerURL string
-
-	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
-	SweepURL string
 
 	// Schema holds the tables. Default: public.
 	Schema sqldb.SchemaName
@@ -69,8 +62,6 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.ReadConnections = cmp.Or(c.ReadConnections, 8)
-	c.SweepURL = cmp.Or(c.SweepURL, c.URL)
-	c.ReadURL = cmp.Or(c.ReadURL, c.URL)
 	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
 	c.Timeouts = cmp.Or(c.Timeouts, sqldb.DefaultTimeouts())
 	if c.Log == nil {
@@ -84,7 +75,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
-	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"ReadURL", c.ReadURL}, {"FollowerURL", c.FollowerURL}, {"SweepURL", c.SweepURL}} {
+	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"FollowerURL", c.FollowerURL}} {
 		if err := sqldb.CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
 			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
@@ -130,7 +121,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	cfg = cfg.withDefaults()
 	db, err := sqldb.Open(ctx, sqldb.Config{
-		URL: cfg.URL, ReadURL: cfg.ReadURL, FollowerURL: cfg.FollowerURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
+		URL: cfg.URL, FollowerURL: cfg.FollowerURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
 		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log, Tracer: cfg.Tracer,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)

@@ -30,7 +30,7 @@ spec:
   duration: 2160h
   renewBefore: 720h
 ---
-# Client certificates for the database roles, one for each connection pool of a Likewise node.
+# Client certificates for the database roles, one for each database URL of a Likewise node.
 # "likewise migrate --roles" creates the roles.
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -48,36 +48,10 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: likewise-read
-spec:
-  secretName: likewise-read
-  commonName: likewise_read
-  issuerRef: {name: cockroachdb-ca, kind: Issuer}
-  usages: [digital signature, client auth]
-  privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
-  duration: 2160h
-  renewBefore: 720h
----
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata:
   name: likewise-counts-reader
 spec:
   secretName: likewise-counts-reader
   commonName: likewise_counts_reader
-  issuerRef: {name: cockroachdb-ca, kind: Issuer}
-  usages: [digital signature, client auth]
-  privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
-  duration: 2160h
-  renewBefore: 720h
----
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata:
-  name: likewise-sweep
-spec:
-  secretName: likewise-sweep
-  commonName: likewise_sweep
   issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}

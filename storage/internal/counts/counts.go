@@ -29,7 +29,7 @@ type Reader struct {
 // background loops in db.Loops.
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, db: db, statement: countSQL{text: db.SQL.Text("read_many_counter_shards")},
+		source: storage.Primary, pool: db.Reads, primary: db.Primary, db: db, statement: countSQL{text: db.SQL.Text("read_many_counter_shards")},
 		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
 	}}
 	if db.FollowerPool != nil {

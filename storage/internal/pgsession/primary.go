@@ -16,14 +16,13 @@ import (
 // These errors mean that a server is not the current primary, so it must serve no writes or strong reads.
 var (
 	errStandby  = errors.New("the server is a standby")
-	ErrReplaced = errors.New("another server was promoted after this primary: stop this primary, or restart the node if it is a restored copy")
-	// ErrOtherDatabase means that a server's identity differs from the identity of the primary that receives the writes.
-	ErrOtherDatabase = errors.New("the URL does not lead to the database that receives the writes")
+	ErrReplaced = errors.New("another server was promoted after this primary: " +
+		"stop this primary, or restart the node if it is a restored copy")
 )
 
 // IsRefusal reports whether err means that a PrimaryTracker refused a server.
 func IsRefusal(err error) bool {
-	return errors.Is(err, errStandby) || errors.Is(err, ErrReplaced) || errors.Is(err, ErrOtherDatabase)
+	return errors.Is(err, errStandby) || errors.Is(err, ErrReplaced)
 }
 
 // PrimaryTracker checks that the current primary ran a statement. It is safe for concurrent use.
@@ -40,12 +39,9 @@ func IsRefusal(err error) bool {
 // A process that has not reached the new primary cannot recognize the replaced one. The
 // operator must stop that server.
 //
-// The check also reads the database's identity. The identity changes at each restart,
-// failover, upgrade and restore. Data of two identities must not be merged, because the
-// database may have lost writes in between.
-//
-// Only the URL for writes defines the identity. A server behind any other URL must report that
-// identity: see [PrimaryTracker.Verifier].
+// The check also reads the database's identity: a string made of the server's start time and of
+// catalog ids. The identity changes at each restart, failover, upgrade and restore. Data of two
+// identities must not be merged, because the database may have lost writes in between.
 type PrimaryTracker struct {
 	// SQL queries a server's status. It returns one row: in recovery, identity (see
 	// PrimaryTracker.Identity), system identifier, timeline. Its parameter is the last known identity. If
@@ -60,7 +56,6 @@ type PrimaryTracker struct {
 	OnChange func()
 	Log      *zap.Logger
 
-	verifies    *PrimaryTracker // not nil in a Verifier: the PrimaryTracker whose identity each server must report
 	useFallback atomic.Bool
 	current     atomic.Pointer[status] // nil before the first check
 
@@ -77,13 +72,6 @@ type status struct {
 }
 
 func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.system, &s.timeline} }
-
-// Verifier returns a PrimaryTracker for a second URL, which must lead to t's primary. The Verifier refuses a
-// server with another identity, such as a restored copy, and never changes t. It needs no timeline, because
-// only one running server has t's identity. Ask t, not the Verifier, for the identity.
-func (t *PrimaryTracker) Verifier() *PrimaryTracker {
-	return &PrimaryTracker{SQL: t.FallbackSQL, Unsupported: func(error) bool { return false }, verifies: t}
-}
 
 // Identity returns the last seen identity of the database: a string that changes at each
 // restart, failover, upgrade and restore. It does not block.
@@ -105,10 +93,12 @@ func identityOf(s *status) string {
 // error, pgx tries the URL's next host.
 func (t *PrimaryTracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) error {
 	before := t.current.Load()
+
 	s, err := readStatus(ctx, conn, t.sql())
 	if before == nil && t.Unsupported(err) { // later, the fallback could admit a replaced primary
 		cause := err
-		if s, err = readStatus(ctx, conn, t.FallbackSQL); err == nil && !s.inRecovery {
+		s, err = readStatus(ctx, conn, t.FallbackSQL)
+		if err == nil && !s.inRecovery {
 			t.useFallback.Store(true)
 			t.Log.Warn("the database does not report its timeline: this node cannot recognize a replaced primary", zap.Error(cause))
 		}
@@ -116,6 +106,7 @@ func (t *PrimaryTracker) ValidateConnect(ctx context.Context, conn *pgconn.PgCon
 	if err != nil {
 		return err
 	}
+
 	return t.check(s, before)
 }
 
@@ -141,12 +132,14 @@ func (t *PrimaryTracker) Queue(batch *pgx.Batch, identity *string) {
 	if t == nil {
 		return
 	}
+
 	before := t.current.Load()
 	batch.Queue(t.sql(), identityOf(before)).QueryRow(func(row pgx.Row) error {
 		var s status
 		if err := row.Scan(s.columns()...); err != nil {
 			return err
 		}
+
 		*identity = s.identity
 		return t.check(s, before)
 	})
@@ -154,15 +147,19 @@ func (t *PrimaryTracker) Queue(batch *pgx.Batch, identity *string) {
 
 // Query runs a statement, and checks in the same round trip that the server is the current
 // primary. After an error, the caller must discard the rows that the scan callback received.
-func (t *PrimaryTracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any) (identity string, err error) {
+func (t *PrimaryTracker) Query(
+	ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any,
+) (identity string, err error) {
 	if t == nil {
 		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error
 		defer rows.Close()
 		return "", scan(rows)
 	}
+
 	batch := &pgx.Batch{}
 	batch.Queue(sql, args...).Query(scan)
 	t.Queue(batch, &identity) // last, to notice a restore that ended while the statement was blocked
+
 	err = Send(ctx, pool, batch)
 	if IsRefusal(err) {
 		pool.Reset() // new connections try the other hosts
@@ -177,20 +174,18 @@ func (t *PrimaryTracker) check(s status, before *status) error {
 	if s.inRecovery {
 		return errStandby
 	}
-	if t.verifies != nil {
-		if s.identity != t.verifies.Identity() {
-			return ErrOtherDatabase
-		}
-		return nil
-	}
+
 	if before != nil && before.identity == s.identity {
 		return t.checkTimeline(before.system, s.timeline)
 	}
 	if err := t.checkTimeline(s.system, s.timeline); err != nil {
 		return err
 	}
-	if t.current.CompareAndSwap(before, new(s)) && before != nil {
-		t.Log.Info("reconnecting and reloading counts, as usual after a migration, restart or restore of the database", zap.String("identity", s.identity))
+
+	stored := t.current.CompareAndSwap(before, new(s))
+	if stored && before != nil {
+		t.Log.Info("reconnecting and reloading counts, as usual after a migration, restart or restore of the database",
+			zap.String("identity", s.identity))
 		t.OnChange()
 	}
 	return nil
@@ -201,13 +196,16 @@ func (t *PrimaryTracker) check(s status, before *status) error {
 func (t *PrimaryTracker) checkTimeline(system, timeline int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if highest := t.timelines[system]; timeline < highest {
-		if t.loggedAt != highest { // the summary of an earlier failure would hide this new cause
+		if t.loggedAt != highest { // log once for each promotion, because callers log only the first error of an outage
 			t.loggedAt = highest
-			t.Log.Warn("refusing a database server", zap.Error(ErrReplaced), zap.Int64("timeline", timeline), zap.Int64("current_timeline", highest))
+			t.Log.Warn("refusing a database server",
+				zap.Error(ErrReplaced), zap.Int64("timeline", timeline), zap.Int64("current_timeline", highest))
 		}
 		return ErrReplaced
 	}
+
 	if t.timelines == nil {
 		t.timelines = map[int64]int64{}
 	}

@@ -105,7 +105,6 @@ func connectAdvice(err *sqldb.ConnectError) string {
 		sqldb.ReasonNoDatabase:         fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quote(err.Database)),
 		sqldb.ReasonNoRights:           `a node's role gets its rights from "likewise migrate --roles"; the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), and CREATEROLE for --roles`,
 		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower --commit-workers and --read-connections",
-		sqldb.ReasonWrongDatabase:      "name the same database as --database-url does, not a copy of it",
 		sqldb.ReasonReadOnly:           "name the primary",
 	}[err.Reason]
 	if !ok {

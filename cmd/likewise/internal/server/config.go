@@ -49,7 +49,7 @@ func (c *Serve) config() (cfg config, err error) {
 
 func (c *Serve) storeConfig() sqlstore.Config {
 	return sqlstore.Config{
-		URL: c.DatabaseURL, ReadURL: c.ReadURL, SweepURL: c.SweepURL, FollowerURL: c.FollowerURL,
+		URL: c.DatabaseURL, FollowerURL: c.FollowerURL,
 		Schema: sqldb.SchemaName(c.Schema), MaxClockOffset: c.MaxClockOffset, ReadConnections: c.ReadConnections,
 		Committer: groupcommit.Config{
 			Workers: orZero(c.CommitWorkers), BatchLimit: c.CommitBatch, QueueLimit: c.CommitQueue,
@@ -155,8 +155,7 @@ func (c *Serve) checkURLs() error {
 	if c.DatabaseURL == "" {
 		return cli.FlagErrorf("database-url", "is empty: want postgres://user:password@host:port/name")
 	}
-	return cmp.Or(cli.CheckDatabaseURL("database-url", c.DatabaseURL), cli.CheckDatabaseURL("read-url", c.ReadURL),
-		cli.CheckDatabaseURL("sweep-url", c.SweepURL), cli.CheckDatabaseURL("follower-url", c.FollowerURL),
+	return cmp.Or(cli.CheckDatabaseURL("database-url", c.DatabaseURL), cli.CheckDatabaseURL("follower-url", c.FollowerURL),
 		cli.WrapFlag("schema", sqldb.SchemaName(c.Schema).Validate()))
 }
 

@@ -27,8 +27,6 @@ type Serve struct {
 	IndexPage string `hidden:"" lineonly:"" placeholder:"FILE" help:"Serve this HTML file at /, and name in each write's reply the nodes that handled it. The demo sets this flag."`
 
 	Schema          string        `placeholder:"NAME" group:"Database:" help:"Use the tables in this SQL schema. Default: public."`
-	ReadURL         string        `name:"read-url" placeholder:"URL" group:"Database:" help:"Send strong reads to the primary with this URL, such as a read-only user's. Default: --database-url."`
-	SweepURL        string        `name:"sweep-url" placeholder:"URL" group:"Database:" help:"Delete old rows from the primary with this URL, such as the sweep role's. Default: --database-url."`
 	FollowerURL     string        `name:"follower-url" placeholder:"URL" group:"Database:" help:"Read counts from this region's standby (PostgreSQL) or gateways (CockroachDB). Without it, or if they fail or lag, read the primary."`
 	ReadConnections int           `default:"8" max:"10000" placeholder:"N" group:"Database:" help:"Open at most this many connections for reads."`
 	MaxClockOffset  time.Duration `default:"500ms" placeholder:"DURATION" group:"Database:" help:"Add this to the age of counts on CockroachDB. Set it to the cluster's --max-offset."`

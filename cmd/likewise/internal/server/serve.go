@@ -131,25 +131,10 @@ func (c *Serve) explain(err error) error {
 // databaseFlag returns the flag whose URL caused a connection error.
 func (c *Serve) databaseFlag(err error) string {
 	failure, ok := errors.AsType[*sqldb.ConnectError](err)
-	switch {
-	case !ok:
-		return "database-url"
-	case failure.Reason == sqldb.ReasonWrongDatabase: // behind a load balancer, the address may equal that of --database-url
-		if matchesURL(failure, c.SweepURL) && !matchesURL(failure, c.ReadURL) {
-			return "sweep-url"
-		}
-		return "read-url"
-	case matchesURL(failure, c.DatabaseURL):
-		return "database-url"
-	case matchesURL(failure, c.ReadURL):
-		return "read-url"
-	case matchesURL(failure, c.SweepURL):
-		return "sweep-url"
-	case matchesURL(failure, c.FollowerURL):
+	if ok && matchesURL(failure, c.FollowerURL) && !matchesURL(failure, c.DatabaseURL) {
 		return "follower-url"
-	default:
-		return "database-url"
 	}
+	return "database-url"
 }
 
 func matchesURL(failure *sqldb.ConnectError, url string) bool {

@@ -13,22 +13,17 @@ func TestConnectErrorNamesTheFlagOfItsURL(t *testing.T) {
 	t.Parallel()
 	var c Serve
 	c.DatabaseURL = "postgres://writer@primary:5432/likewise"
-	c.ReadURL = "postgres://reader@primary:5432/likewise"
 	c.FollowerURL = "postgres://counts@standby:5432/likewise"
-	c.SweepURL = "postgres://sweeper@primary:5432/likewise"
 	about := func(user, address string) error {
 		return &sqldb.ConnectError{Reason: sqldb.ReasonNoRights, User: user, Address: address, Database: "likewise"}
 	}
 	require.Equal(t, "database-url", c.databaseFlag(about("writer", "primary:5432")))
-	require.Equal(t, "read-url", c.databaseFlag(about("reader", "primary:5432")))
-	require.Equal(t, "sweep-url", c.databaseFlag(about("sweeper", "primary:5432")))
-	require.Equal(t, "sweep-url", c.databaseFlag(&sqldb.ConnectError{Reason: sqldb.ReasonWrongDatabase, User: "sweeper", Address: "primary:5432", Database: "likewise"}))
 	require.Equal(t, "follower-url", c.databaseFlag(about("counts", "standby:5432")))
 	require.Equal(t, "database-url", c.databaseFlag(about("other", "elsewhere:1")))
 	require.Equal(t, "database-url", c.databaseFlag(errors.New("something else")))
 
 	for _, address := range []string{"primary:5433", "primary:54321", "primary-2:5432"} {
-		c.ReadURL = "postgres://writer@" + address + "/likewise"
-		require.Equal(t, "read-url", c.databaseFlag(about("writer", address)), address)
+		c.FollowerURL = "postgres://writer@" + address + "/likewise"
+		require.Equal(t, "follower-url", c.databaseFlag(about("writer", address)), address)
 	}
 }
