@@ -32,6 +32,7 @@ func (m Manager) Await(ctx context.Context, progress Progress) error {
 		return err
 	}
 	defer d.close(ctx)
+
 	if err := d.await(ctx, progress); err != nil {
 		return fmt.Errorf("wait for schema changes: %w", m.AsConnectError(ctx, err))
 	}
@@ -50,17 +51,20 @@ func (m Manager) Apply(ctx context.Context, plan Plan, progress Progress) error 
 		return err
 	}
 	defer d.close(ctx)
+
 	if plan.HasDDL() {
 		if err := d.await(ctx, progress); err != nil {
 			return fmt.Errorf("apply: %w", m.AsConnectError(ctx, err))
 		}
 	}
+
 	for _, step := range plan.Steps {
 		progress.Begin(step)
 		if err := d.run(ctx, step); err != nil {
 			return fmt.Errorf("apply: %w", m.AsConnectError(ctx, err))
 		}
 	}
+
 	return nil
 }
 
@@ -69,6 +73,7 @@ var errSchemaChangesRunning = errors.New("schema changes are running")
 func (d *schemaDB) await(ctx context.Context, progress Progress) error {
 	policy := backoff.NewExponentialBackOff()
 	policy.MaxInterval = 15 * time.Second
+
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		changes, err := d.runningChanges(ctx)
 		switch {
@@ -90,19 +95,23 @@ func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
 	if d.sql.Traits.Name != sqldb.CockroachDB {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, observeTimeout, sqldb.ErrNoAnswer)
+
+	ctx, cancel := context.WithTimeoutCause(ctx, layoutTimeout, sqldb.ErrNoAnswer)
 	defer cancel()
+
 	rows, _ := d.conn.Query(ctx, d.sql.Text("read_schema_changes")) // CollectRows returns the error
 	jobs, err := pgx.CollectRows(rows, pgx.RowToStructByPos[schemaChange])
 	if err != nil {
 		return "", fmt.Errorf("read jobs: %w", err)
 	}
+
 	var ours []string
 	for _, job := range jobs {
 		if job.affects(d.database()) {
 			ours = append(ours, job.String())
 		}
 	}
+
 	return strings.Join(ours, "; "), nil
 }
 

@@ -41,17 +41,17 @@ type ddlData struct {
 }
 
 // CockroachDB reports whether the templates are rendered for CockroachDB.
-func (b ddlData) CockroachDB() bool { return b.dialect.Name == sqldb.CockroachDB }
+func (d ddlData) CockroachDB() bool { return d.dialect.Name == sqldb.CockroachDB }
 
 // Schema returns the SQL schema's name and a dot, which templates put before a table name.
-func (b ddlData) Schema() string { return b.dialect.Schema.Prefix() }
+func (d ddlData) Schema() string { return d.dialect.Schema.Prefix() }
 
 // Version is the schema version that the migration files create.
 func (ddlData) Version() Version { return CurrentVersion() }
 
 // ID is the type of ids, which are compared byte by byte.
-func (b ddlData) ID() string {
-	if b.dialect.Name == sqldb.PostgreSQL {
+func (d ddlData) ID() string {
+	if d.dialect.Name == sqldb.PostgreSQL {
 		return `TEXT COLLATE "C"`
 	}
 	return "TEXT   " // padded to the width of {{.ID}}, to keep columns aligned
@@ -59,9 +59,9 @@ func (b ddlData) ID() string {
 
 // Homes returns an SQL expression that maps the named slot column to the region that stores the slot's
 // rows.
-func (b ddlData) Homes(slot string) string {
+func (d ddlData) Homes(slot string) string {
 	var when strings.Builder
-	for end, last := range b.homes.Ranges() {
+	for end, last := range d.homes.Ranges() {
 		if last && end.First > 0 {
 			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
 			continue
@@ -78,21 +78,21 @@ func (b ddlData) Homes(slot string) string {
 
 // Region returns the SQL definition of the column that holds a row's region, or "" on PostgreSQL. The column is
 // computed from the slot. Every key contains the slot, so CockroachDB finds a row without searching other regions.
-func (b ddlData) Region(slot string) string {
-	if !b.CockroachDB() {
+func (d ddlData) Region(slot string) string {
+	if !d.CockroachDB() {
 		return ""
 	}
-	return "\n    " + b.regionColumn(slot) + ","
+	return "\n    " + d.regionColumn(slot) + ","
 }
 
-func (b ddlData) regionColumn(slot string) string {
-	return fmt.Sprintf("%s public.crdb_internal_region NOT NULL AS (\n        %s) STORED", b.column, b.Homes(slot))
+func (d ddlData) regionColumn(slot string) string {
+	return fmt.Sprintf("%s public.crdb_internal_region NOT NULL AS (\n        %s) STORED", d.column, d.Homes(slot))
 }
 
 // Global returns the CockroachDB clause that makes a table fast to read in every region, but slow to
 // write. It is empty on PostgreSQL.
-func (b ddlData) Global() string {
-	if !b.CockroachDB() {
+func (d ddlData) Global() string {
+	if !d.CockroachDB() {
 		return ""
 	}
 	return " LOCALITY GLOBAL"
@@ -100,11 +100,11 @@ func (b ddlData) Global() string {
 
 // ByRow returns the CockroachDB clause that stores each row of a table in its slot's region. It is empty
 // on PostgreSQL.
-func (b ddlData) ByRow() string {
-	if !b.CockroachDB() {
+func (d ddlData) ByRow() string {
+	if !d.CockroachDB() {
 		return ""
 	}
-	return " LOCALITY REGIONAL BY ROW AS " + b.column
+	return " LOCALITY REGIONAL BY ROW AS " + d.column
 }
 
 // Patterns for all migration files, and for the files that record which region stores each slot.
@@ -115,10 +115,10 @@ const (
 
 // steps renders the migration files that match pattern. The files create the tables and insert
 // their initial rows.
-func (b ddlData) steps(pattern string) ([]Step, error) {
+func (d ddlData) steps(pattern string) ([]Step, error) {
 	var steps []Step
-	for file := range b.dialect.SQLFiles(migrationFiles, pattern) {
-		fileSteps, err := render(file, b)
+	for file := range d.dialect.SQLFiles(migrationFiles, pattern) {
+		fileSteps, err := render(file, d)
 		if err != nil {
 			return nil, err
 		}

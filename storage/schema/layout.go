@@ -77,18 +77,24 @@ func (s Spec) Layout(dialect sqldb.Dialect, database string) Layout {
 	if dialect != sqldb.CockroachDB {
 		return layout
 	}
+
 	layout.Regions = s.Homes.Regions()
-	layout.Cluster, layout.Primary, layout.Survive = slices.Clone(layout.Regions), layout.Regions[0], s.survival()
-	layout.Placement, layout.Placed = 1, s.Homes
+	layout.Cluster = slices.Clone(layout.Regions)
+	layout.Primary = layout.Regions[0]
+	layout.Survive = s.survival()
+	layout.Placement = 1
+	layout.Placed = s.Homes
+
+	column := sqldb.PlacementColumn(1)
 	for _, t := range slotColumns() {
-		layout.Tables = append(layout.Tables, Table{Name: t.table, RegionColumn: sqldb.PlacementColumn(1), Columns: []string{sqldb.PlacementColumn(1)}})
+		layout.Tables = append(layout.Tables, Table{Name: t.table, RegionColumn: column, Columns: []string{column}})
 	}
 	return layout
 }
 
-// observeTimeout limits a read of the database's regions, tables and jobs. It is generous, because SHOW
+// layoutTimeout limits a read of the database's regions, tables and jobs. It is generous, because SHOW
 // TABLES also fetches statistics.
-const observeTimeout = 20 * time.Second
+const layoutTimeout = 20 * time.Second
 
 // Layout reads the database's current region setup. It returns sqldb.ErrNoSchema if the database was not
 // migrated, and a sqldb.ConnectError if it cannot access the database.
@@ -98,9 +104,11 @@ func (m Manager) Layout(ctx context.Context) (Layout, error) {
 		return Layout{}, err
 	}
 	defer d.close(ctx)
-	ctx, cancel := context.WithTimeoutCause(ctx, observeTimeout, sqldb.ErrNoAnswer)
+
+	ctx, cancel := context.WithTimeoutCause(ctx, layoutTimeout, sqldb.ErrNoAnswer)
 	defer cancel()
-	layout, err := d.observe(ctx)
+
+	layout, err := d.readLayout(ctx)
 	switch {
 	case errors.Is(err, sqldb.ErrNoSchema) || sqldb.IsUndefinedTable(err):
 		return Layout{}, sqldb.ErrNoSchema
@@ -111,51 +119,67 @@ func (m Manager) Layout(ctx context.Context) (Layout, error) {
 	}
 }
 
-func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
+func (d *schemaDB) readLayout(ctx context.Context) (Layout, error) {
 	topology, err := scanTopology(d.conn.Query(ctx, d.sql.Text(sqldb.ReadTopology)))
 	if err != nil {
 		return Layout{}, err
 	}
+
 	layout := Layout{}
 	if d.sql.Traits.Name == sqldb.CockroachDB {
-		if layout, err = d.observeDatabase(ctx); err != nil {
+		layout, err = d.readRegions(ctx)
+		if err != nil {
 			return Layout{}, err
 		}
-		if err := d.observePlacements(ctx, &layout); err != nil {
+
+		if err := d.readPlacements(ctx, &layout); err != nil {
 			return Layout{}, err
 		}
-		if layout.Tables, err = d.tables(ctx); err != nil {
+
+		layout.Tables, err = d.tables(ctx)
+		if err != nil {
 			return Layout{}, err
 		}
-		if layout.RunningChanges, err = d.runningChanges(ctx); err != nil {
+
+		layout.RunningChanges, err = d.runningChanges(ctx)
+		if err != nil {
 			return Layout{}, err
 		}
 	}
-	layout.Dialect, layout.Database, layout.Schema = d.sql.Traits.Name, d.database(), d.sql.Traits.Schema
-	layout.Epoch, layout.Served = topology.Epoch, topology.Regions
+
+	layout.Dialect = d.sql.Traits.Name
+	layout.Database = d.database()
+	layout.Schema = d.sql.Traits.Schema
+	layout.Epoch = topology.Epoch
+	layout.Served = topology.Regions
 	return layout, nil
 }
 
-// observeDatabase reads the regions and the survival goal. It works before any table exists.
-func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
+// readRegions reads the regions and the survival goal. It works before any table exists.
+func (d *schemaDB) readRegions(ctx context.Context) (Layout, error) {
 	layout := Layout{Dialect: d.sql.Traits.Name, Database: d.database()}
+
 	var err error
 	rows, _ := d.conn.Query(ctx, d.sql.Text("read_cluster_regions")) // CollectRows returns the error
-	if layout.Cluster, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {
+	layout.Cluster, err = pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
 		return layout, fmt.Errorf("read the cluster's regions: %w", err)
 	}
+
 	var region string
 	var primary bool
 	rows, _ = d.conn.Query(ctx, d.sql.Text("read_database_regions")) // ForEachRow returns the error
-	if _, err := pgx.ForEachRow(rows, []any{&region, &primary}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&region, &primary}, func() error {
 		layout.Regions = append(layout.Regions, region)
 		if primary {
 			layout.Primary = region
 		}
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		return layout, fmt.Errorf("read the database's regions: %w", err)
 	}
+
 	if layout.Primary == "" {
 		return layout, nil // a database without regions has no survival goal
 	}
@@ -165,7 +189,7 @@ func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
 	return layout, nil
 }
 
-func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error {
+func (d *schemaDB) readPlacements(ctx context.Context, layout *Layout) error {
 	current, err := d.placement(ctx)
 	if err != nil {
 		return err
@@ -173,8 +197,12 @@ func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error 
 	if current.Number == 0 {
 		return sqldb.ErrNoSchema
 	}
-	layout.Placement, layout.Placed = current.Number, current.Homes
-	if layout.Pending, err = sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text("read_moves"), current.Number)); err != nil {
+
+	layout.Placement = current.Number
+	layout.Placed = current.Homes
+
+	layout.Pending, err = sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text("read_moves"), current.Number))
+	if err != nil {
 		return fmt.Errorf("read moves: %w", err)
 	}
 	return nil
@@ -186,10 +214,12 @@ func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read localities: %w", err)
 	}
+
 	columns, err := d.valuesByTable(ctx, "read_region_columns")
 	if err != nil {
 		return nil, fmt.Errorf("read region columns: %w", err)
 	}
+
 	var tables []Table
 	for _, t := range slotColumns() {
 		table := Table{Name: t.table, Columns: columns[t.table]}
@@ -197,10 +227,12 @@ func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
 			table.RegionColumn = strings.TrimPrefix(locality, "REGIONAL BY ROW AS ")
 		}
 		if !slices.Contains(table.Columns, table.RegionColumn) {
-			return nil, fmt.Errorf("table %s is partitioned by %q, not by a Likewise region column: run \"likewise migrate\", or see SHOW CREATE TABLE %s", t.table, table.RegionColumn, t.table)
+			return nil, fmt.Errorf("table %s is partitioned by %q, not by a Likewise region column: "+
+				`run "likewise migrate", or see SHOW CREATE TABLE %s`, t.table, table.RegionColumn, t.table)
 		}
 		tables = append(tables, table)
 	}
+
 	return tables, nil
 }
 
@@ -208,6 +240,7 @@ func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
 func (d *schemaDB) valuesByTable(ctx context.Context, read sqldb.Statement) (map[string][]string, error) {
 	rows, _ := d.conn.Query(ctx, d.sql.Text(read)) // ForEachRow returns the error
 	found := make(map[string][]string)
+
 	var table string
 	var text *string
 	_, err := pgx.ForEachRow(rows, []any{&table, &text}, func() error {
@@ -225,6 +258,7 @@ func placementNumber(column string) int64 {
 	if column == sqldb.PlacementColumn(1) {
 		return 1
 	}
+
 	number, err := strconv.ParseInt(strings.TrimPrefix(column, sqldb.PlacementColumn(1)+"_"), 10, 64)
 	if err != nil || sqldb.PlacementColumn(number) != column {
 		return 0

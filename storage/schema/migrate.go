@@ -240,7 +240,7 @@ func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
 		return nil
 	}
 
-	layout, err := d.observeDatabase(ctx)
+	layout, err := d.readRegions(ctx)
 	if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
 // initDatabase sets the database's regions and survival goal, and records which region stores each slot.
 // It must run before the first REGIONAL BY ROW table is created.
 func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, ddl ddlData) error {
-	layout, err := d.observeDatabase(ctx)
+	layout, err := d.readRegions(ctx)
 	if err != nil {
 		return err
 	}

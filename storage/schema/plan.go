@@ -166,7 +166,7 @@ func (p *planner) planRowMoves() error {
 	}
 
 	number, begun := p.targetPlacement()
-	text := planData{
+	data := planData{
 		ddlData:   ddlData{dialect: p.Dialect.Traits().WithSchema(p.Schema), homes: p.want.Served, column: sqldb.PlacementColumn(number)},
 		Placement: number,
 		InForce:   p.Placement,
@@ -174,20 +174,20 @@ func (p *planner) planRowMoves() error {
 	}
 
 	if !begun {
-		if err := p.render("move", text); err != nil {
+		if err := p.render("move", data); err != nil {
 			return err
 		}
 	}
 
 	for i, table := range p.Tables {
-		p.moveTable(table, slotColumns()[i].slot, text.ddlData)
+		p.moveTable(table, slotColumns()[i].slot, data.ddlData)
 	}
 
 	if number == p.Placement {
 		return nil
 	}
 	p.epochRaised = true
-	return p.render("placement", text)
+	return p.render("placement", data)
 }
 
 // moveTable plans the SQL that moves one table's rows to their new regions. It adds a column that
@@ -345,8 +345,8 @@ func (t planData) Epoch() int64 { return t.Before + 1 }
 
 // render adds the SQL of a template in migrations/topology to the plan. That SQL writes no row if
 // another plan was applied first, and Apply then returns ErrTopologyChanged.
-func (p *planner) render(file string, text planData) error {
-	steps, err := render("migrations/topology/"+file+".sql", text)
+func (p *planner) render(file string, data planData) error {
+	steps, err := render("migrations/topology/"+file+".sql", data)
 	if err != nil {
 		return err
 	}

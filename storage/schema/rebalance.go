@@ -13,6 +13,7 @@ func Rebalance(served storage.SlotRegions, regions []string) storage.SlotRegions
 	if len(regions) == 0 {
 		return served
 	}
+
 	quota := slotQuotas(&served, regions)
 	var free []int
 	for slot, region := range served {
@@ -22,11 +23,14 @@ func Rebalance(served storage.SlotRegions, regions []string) storage.SlotRegions
 		}
 		quota[region]--
 	}
+
 	for _, region := range regions {
 		for ; quota[region] > 0; quota[region]-- {
-			served[free[0]], free = region, free[1:]
+			served[free[0]] = region
+			free = free[1:]
 		}
 	}
+
 	return served
 }
 
@@ -37,8 +41,10 @@ func slotQuotas(served *storage.SlotRegions, regions []string) map[string]int {
 	for _, region := range served {
 		has[region]++
 	}
+
 	bySize := slices.Clone(regions)
 	slices.SortStableFunc(bySize, func(a, b string) int { return has[b] - has[a] })
+
 	quota := make(map[string]int, len(regions))
 	for i, region := range bySize {
 		quota[region] = storage.Slots / len(regions)
@@ -46,5 +52,6 @@ func slotQuotas(served *storage.SlotRegions, regions []string) map[string]int {
 			quota[region]++
 		}
 	}
+
 	return quota
 }

@@ -38,7 +38,8 @@ func (s Survival) Check(regions int) error {
 	case s != SurviveZone && s != SurviveRegion:
 		return &GoalError{fmt.Sprintf("want %s or %s, have %q", SurviveZone, SurviveRegion, string(s))}
 	case s == SurviveRegion && regions < minSurvivalRegions:
-		return &GoalError{fmt.Sprintf("a database survives the loss of a region with %d regions or more, and this one has %d", minSurvivalRegions, regions)}
+		return &GoalError{fmt.Sprintf("a database survives the loss of a region with %d regions or more, and this one has %d",
+			minSurvivalRegions, regions)}
 	default:
 		return nil
 	}
@@ -61,7 +62,9 @@ func (e *RegionsError) Error() string {
 	if len(e.Have) > 0 {
 		have = "only " + strings.Join(e.Have, ", ")
 	}
-	return fmt.Sprintf("no node of the cluster is in %s: SHOW REGIONS FROM CLUSTER lists %s; start nodes there with --locality=region=%s, or name regions that it lists",
+
+	return fmt.Sprintf("no node of the cluster is in %s: SHOW REGIONS FROM CLUSTER lists %s; "+
+		"start nodes there with --locality=region=%s, or name regions that it lists",
 		strings.Join(e.Missing, ", "), have, e.Missing[0])
 }
 
@@ -80,6 +83,7 @@ func (l Layout) regionSteps(want []string, survive Survival) ([]Step, error) {
 	if absent := without(missing, l.Cluster); len(absent) > 0 {
 		return nil, &RegionsError{Missing: absent, Have: l.Cluster}
 	}
+
 	var steps []Step
 	if l.Primary == "" && len(want) > 0 {
 		steps = append(steps, setPrimary(l.Database, want[0]))
@@ -88,6 +92,7 @@ func (l Layout) regionSteps(want []string, survive Survival) ([]Step, error) {
 	for _, region := range missing {
 		steps = append(steps, addRegion(l.Database, region))
 	}
+
 	if survive != l.Survive && (survive == SurviveRegion || l.Survive != "") {
 		steps = append(steps, setSurvival(l.Database, survive))
 	}
@@ -106,13 +111,18 @@ func newDatabase(name string, regions []string, survive Survival) []Step {
 	if more := regions[1:]; len(more) > 0 {
 		text += " REGIONS " + strings.Join(sqldb.Column(more, identifier), ", ")
 	}
+
 	steps := []Step{
-		{Purpose: "Creates the database. The first region is the primary region, whose zones hold the global tables.", SQL: text + " SURVIVE " + survive.keyword() + " FAILURE"},
+		{
+			Purpose: "Creates the database. The first region is the primary region, whose zones hold the global tables.",
+			SQL:     text + " SURVIVE " + survive.keyword() + " FAILURE",
+		},
 		setPrimary(name, regions[0]),
 	}
 	for _, region := range regions[1:] {
 		steps = append(steps, addRegion(name, region))
 	}
+
 	return append(steps, setSurvival(name, survive),
 		Step{Purpose: "Selects the database for the following statements.", SQL: "SET database = " + identifier(name)})
 }

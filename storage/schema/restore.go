@@ -125,8 +125,8 @@ func (p *RestorePlan) render(schema sqldb.SchemaName, tables, indexes []string) 
 var createRelationPattern = regexp.MustCompile(`^CREATE (?:OR REPLACE VIEW|[A-Z ]+ IF NOT EXISTS) (?:\S+\.)?(\w+)`)
 
 // relations returns the names of Likewise's tables and views, and of its indexes.
-func (b ddlData) relations() (tables, indexes []string, _ error) {
-	steps, err := b.steps(allMigrations)
+func (d ddlData) relations() (tables, indexes []string, _ error) {
+	steps, err := d.steps(allMigrations)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -38,6 +38,7 @@ var plainName = regexp.MustCompile(`^[a-z0-9]+(_[a-z0-9]+)*$`)
 // their roles, so each pair of database and schema has a prefix of its own.
 func RolePrefix(database string, schema sqldb.SchemaName) string {
 	const maxNameBytes = 63 // PostgreSQL cuts a longer name short
+
 	prefix := "likewise"
 	if database != "likewise" {
 		prefix += "_" + database
@@ -45,6 +46,7 @@ func RolePrefix(database string, schema sqldb.SchemaName) string {
 	if !schema.IsPublic() {
 		prefix += "__" + schema.String()
 	}
+
 	if !plainName.MatchString(database) || !plainName.MatchString(schema.String()) || len(prefix+"_"+sqldb.CountsReaderRole) > maxNameBytes {
 		hash := sha256.Sum256([]byte(database + "." + schema.String()))
 		return fmt.Sprintf("likewise_%x_", hash[:8])
@@ -59,10 +61,12 @@ func databaseName(cfg *pgx.ConnConfig) string { return cmp.Or(cfg.Database, cfg.
 func (m Manager) Roles(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
+
 	var names []string
 	for _, r := range roles() {
 		names = append(names, RolePrefix(databaseName(m.Admin.Config().ConnConfig), m.SQL.Traits.Schema)+r.kind)
 	}
+
 	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles"), names) // CollectRows returns the error
 	existing, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
@@ -77,15 +81,22 @@ func roleSteps(d *sqldb.Traits, database string) []Step {
 	var steps []Step
 	for _, r := range roles() {
 		name := RolePrefix(database, d.Schema) + r.kind
-		steps = append(steps, createRole(d, name, r.subject),
-			Step{Purpose: r.subject + " may connect to the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), name)},
-			Step{Purpose: r.subject + " may use the schema.", SQL: fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema.Identifier(), name)})
+		steps = append(steps, createRole(d, name, r.subject), Step{
+			Purpose: r.subject + " may connect to the database.",
+			SQL:     fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), name),
+		}, Step{
+			Purpose: r.subject + " may use the schema.",
+			SQL:     fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema.Identifier(), name),
+		})
+
 		for _, g := range d.Grants(r.kind) {
 			tables := d.Schema.Prefix() + strings.Join(g.Tables, ", "+d.Schema.Prefix())
 			steps = append(steps, Step{Purpose: r.subject + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.Rights, tables, name)})
 		}
+
 		steps = append(steps, limitSteps(d, name, r.pool, r.subject)...)
 	}
+
 	if d.Name == sqldb.CockroachDB {
 		steps = append(steps, Step{
 			Purpose: "Lets a node read how many writes of one statement the cluster pipelines. The node sizes its batches to match.",
@@ -96,11 +107,13 @@ func roleSteps(d *sqldb.Traits, database string) []Step {
 }
 
 func createRole(d *sqldb.Traits, name, subject string) Step {
-	step := Step{Purpose: subject + " log in as " + name + ". It has no password: give it one, or certificates.", SQL: "CREATE ROLE IF NOT EXISTS " + name + " LOGIN"}
+	sql := "CREATE ROLE IF NOT EXISTS " + name + " LOGIN"
 	if d.Name == sqldb.PostgreSQL {
-		step.SQL = fmt.Sprintf("DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = %s) THEN CREATE ROLE %s LOGIN; END IF; END $$", sqldb.Literal(name), name)
+		sql = fmt.Sprintf("DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = %s) "+
+			"THEN CREATE ROLE %s LOGIN; END IF; END $$", sqldb.Literal(name), name)
 	}
-	return step
+
+	return Step{Purpose: subject + " log in as " + name + ". It has no password: give it one, or certificates.", SQL: sql}
 }
 
 // limitSteps returns the steps that store a pool's timeouts and read-only setting on a role.
@@ -112,6 +125,7 @@ func limitSteps(d *sqldb.Traits, name string, pool sqldb.PoolKind, subject strin
 		if !strings.HasSuffix(setting, "_timeout") && setting != "default_transaction_read_only" {
 			continue
 		}
+
 		steps = append(steps, Step{
 			Purpose: subject + ": a limit for every session.",
 			SQL:     fmt.Sprintf("ALTER ROLE %s SET %s = %s", name, setting, sqldb.Literal(settings[setting])),

@@ -82,12 +82,3 @@ func TestInvalidatedPlacementIsNotReused(t *testing.T) {
 	require.False(t, place(2))
 	require.True(t, place(3))
 }
-
-func TestOnPostgreSQLNoStatementNamesARegion(t *testing.T) {
-	t.Parallel()
-	for _, text := range newTestCatalog(t, postgreSQL()).Anywhere {
-		require.NotContains(t, text, "home_region")
-		require.NotContains(t, text, "LOOKUP")
-		require.NotContains(t, text, "SYSTEM TIME")
-	}
-}

@@ -61,6 +61,7 @@ func Classify(err error, at Stage) Class {
 	case !answered:
 		return classifyClientError(err, at)
 	}
+
 	switch state := pgErr.SQLState(); {
 	case isRestart(state):
 		return Restart
@@ -119,6 +120,7 @@ func isOutage(state string) bool {
 			return state != "53400" // configuration_limit_exceeded: a smaller batch may succeed
 		}
 	}
+
 	switch state {
 	case "40003", // statement_completion_unknown: without COMMIT, nothing was applied
 		"3F000", "42P01", "42P10", // the schema, a table or its primary key is missing: pg_restore is running
@@ -189,6 +191,7 @@ func IsNegativeCounter(err error) bool {
 	if errors.Is(err, errShardMissing) {
 		return true
 	}
+
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pgErr.SQLState() == "23514" && // check_violation; CockroachDB's error does not name the table
 		(pgErr.ConstraintName == "counter_shards_likes_check" || pgErr.ConstraintName == "counter_shards_dislikes_check")
@@ -216,6 +219,7 @@ func Unavailable(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
+
 	_, refused := errors.AsType[*pgconn.ConnectError](err) // a failed login counts as unavailable, whatever its SQLSTATE
 	if !refused && Classify(err, BeforeCommit) == Broken {
 		return err
@@ -223,7 +227,12 @@ func Unavailable(err error) error {
 	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err}
 }
 
-var errShardMissing = errors.New(`a count cannot be lowered, because its counter shard is missing: run "likewise reconcile"`)
+// These errors explain the conditions that Likewise's statements raise.
+var (
+	errShardMissing    = errors.New(`a count cannot be lowered, because its counter shard is missing: run "likewise reconcile"`)
+	errReactionChanged = errors.New("a reaction changed since it was read: another program has written the table reactions")
+	errCursorMoved     = errors.New("another projector moved a cursor first")
+)
 
 // conditionError is the error of a statement that aborted its transaction because a condition did not hold.
 type conditionError struct {
@@ -240,10 +249,11 @@ func explainCondition(err error) error {
 	if !ok || pgErr.Code != "22P02" { // invalid_text_representation
 		return err
 	}
+
 	for text, meaning := range map[string]error{
 		"counter shard missing":                  errShardMissing,
-		"reaction changed since it was read":     errors.New("a reaction changed since it was read: another program has written the table reactions"),
-		"another projector moved a cursor first": errors.New("another projector moved a cursor first"),
+		"reaction changed since it was read":     errReactionChanged,
+		"another projector moved a cursor first": errCursorMoved,
 	} {
 		if strings.Contains(pgErr.Message, text) {
 			return &conditionError{meaning, err}

@@ -62,20 +62,22 @@ func parseHLC(text string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, fmt.Errorf("%q is not a hybrid logical time", text)
 	}
+
 	t := time.Unix(0, nanos).UTC()
 	return t.Truncate(time.Microsecond).Add(time.Microsecond), nil
 }
 
-// CustomPlans is the plan_cache_mode that plans each query with its parameter values. CockroachDB
+// customPlans is the plan_cache_mode that plans each query with its parameter values. CockroachDB
 // needs the slot's value to query only the region that stores the slot.
-const CustomPlans = "force_custom_plan"
+const customPlans = "force_custom_plan"
 
-func cockroachSettings(r PoolKind, t Timeouts) map[string]string {
-	settings := map[string]string{"application_name": string(r)}
-	if r != PoolWrite || guard.SessionLimits {
-		settings = limitsOf(r, t)
+func cockroachSettings(kind PoolKind, t Timeouts) map[string]string {
+	settings := map[string]string{"application_name": string(kind)}
+	if kind != PoolWrite || guard.SessionLimits {
+		settings = limitsOf(kind, t)
 	}
-	settings["plan_cache_mode"] = CustomPlans
+
+	settings["plan_cache_mode"] = customPlans
 	return settings
 }
 
@@ -107,11 +109,13 @@ func pipelinedWrites(ctx context.Context, db queryer) (limit int, advice string)
 		if err := db.QueryRow(ctx, ShowClusterSetting+name, pgx.QueryExecModeSimpleProtocol).Scan(&text); err != nil {
 			continue
 		}
+
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 			pairs = n
 			break
 		}
 	}
+
 	switch {
 	case pairs == 0: // no limit
 		return math.MaxInt, ""

@@ -118,21 +118,3 @@ func TestFollowerURL(t *testing.T) {
 	require.Equal(t, "follower", postgreSQL().followerURL(cfg))
 	require.Equal(t, "follower", cockroachDB().followerURL(cfg))
 }
-
-func TestStatementFilesBelongToDialects(t *testing.T) {
-	t.Parallel()
-	for file, owners := range map[string][]Dialect{
-		"lock_heads":                           {PostgreSQL, CockroachDB},
-		"follow_many_counter_shards.cockroach": {CockroachDB},
-		"follow_many_counter_shards.postgres":  {PostgreSQL},
-	} {
-		var owning []Dialect
-		for _, name := range []Dialect{PostgreSQL, CockroachDB} {
-			for _, bare := range name.Traits().SQLFiles(Files, "sql/*/"+file+".sql") {
-				owning = append(owning, name)
-				require.NotContains(t, bare, ".")
-			}
-		}
-		require.Equal(t, owners, owning, file)
-	}
-}

@@ -44,12 +44,14 @@ func Warned(conn *pgxpool.Conn) bool { return conn.Conn().PgConn().CustomData()[
 func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	data := conn.Conn().PgConn().CustomData()
 	delete(data, warningKey)
+
 	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		if readOnly(err) || pgsession.IsRefusal(err) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
 		return explainCondition(err)
 	}
+
 	if warning, ok := data[warningKey].(*warningError); ok {
 		return warning
 	}
@@ -65,6 +67,7 @@ var errDisconnectTimeout = errors.New("timed out closing the database connection
 func CloseConn(ctx context.Context, conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), disconnectTimeout, errDisconnectTimeout)
 	defer cancel()
+
 	_ = conn.Close(ctx) // a failed close does not affect completed statements
 }
 
@@ -80,6 +83,7 @@ func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, e
 		if err != nil && (ctx.Err() != nil || !isRetryableRead(err)) {
 			return got, backoff.Permanent(err)
 		}
+
 		if IsShutdown(err) {
 			pool.Reset()
 		}
@@ -92,6 +96,7 @@ func isRetryableRead(err error) bool {
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || pgconn.Timeout(err) {
 		return false // the read has used up its time, or no server accepts connections
 	}
+
 	_, answered := errors.AsType[*pgconn.PgError](err)
 	broke := !answered && !errors.Is(err, pgx.ErrNoRows)
 	return broke || IsShutdown(err) || Classify(err, BeforeCommit) == Restart
@@ -108,6 +113,7 @@ var (
 func (db *DB) Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), errAcquireTimeout)
 	defer cancel()
+
 	conn, err := pool.Acquire(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("acquire connection: %w", err)
@@ -118,11 +124,14 @@ func (db *DB) Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, e
 // Release rolls back any open transaction and returns the connection to the pool.
 func (db *DB) Release(ctx context.Context, conn *pgxpool.Conn) {
 	defer conn.Release() // destroys a connection that is broken or still in a transaction
+
 	if conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() == 'I' {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), db.Timeouts.Ping)
 	defer cancel()
+
 	_, _ = conn.Exec(ctx, RollbackSQL) // on failure, Release closes the connection, which also rolls back
 }
 

@@ -89,7 +89,8 @@ func (e *ConnectError) Error() string {
 	if len(e.Missing) > 0 {
 		return text + ": " + strings.Join(e.Missing, ", ")
 	}
-	if detail := CauseText(e.Cause); detail != "" {
+
+	if detail := causeText(e.Cause); detail != "" {
 		text += ": " + detail
 	}
 	return text
@@ -97,9 +98,9 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Cause }
 
-// CauseText returns the part of an error that is safe to show: the server's or the
+// causeText returns the part of an error that is safe to show: the server's or the
 // network's message. The driver's own messages reveal the connection settings.
-func CauseText(err error) string {
+func causeText(err error) string {
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return OneLine(pgErr.Message) + " (SQLSTATE " + pgErr.Code + ")"
 	}
@@ -160,6 +161,7 @@ func isTLSError(err error) bool {
 	_, hostname := errors.AsType[x509.HostnameError](err)
 	_, alert := errors.AsType[tls.AlertError](err)
 	_, header := errors.AsType[tls.RecordHeaderError](err)
+
 	return verification || authority || hostname || alert || header
 }
 
@@ -178,8 +180,11 @@ type Target struct {
 // connectError returns a ConnectError for the target.
 func (t Target) connectError(reason ConnectReason, cause error) *ConnectError {
 	return &ConnectError{
-		Reason: reason, Cause: cause,
-		Address: t.address(), User: t.Config.User, Database: t.Config.Database,
+		Reason:   reason,
+		Cause:    cause,
+		Address:  t.address(),
+		User:     t.Config.User,
+		Database: t.Config.Database,
 	}
 }
 
@@ -208,6 +213,7 @@ func (t Target) Explain(ctx context.Context, err error) error {
 	if errors.Is(err, errTooOld) {
 		return fmt.Errorf("the database at %s: %w", t.address(), err)
 	}
+
 	reason := reasonOf(err)
 	if _, answered := errors.AsType[*pgconn.PgError](err); !answered && reason == ReasonOther {
 		reason = ReasonUnreachable // the peer does not speak the PostgreSQL protocol
@@ -215,12 +221,14 @@ func (t Target) Explain(ctx context.Context, err error) error {
 			reason = ReasonTLS
 		}
 	}
+
 	return t.connectError(reason, err)
 }
 
 // requiresTLS reports whether the configuration forbids plaintext connections.
 func (t Target) requiresTLS() bool {
-	return t.Config.TLSConfig != nil && !slices.ContainsFunc(t.Config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	isPlaintext := func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil }
+	return t.Config.TLSConfig != nil && !slices.ContainsFunc(t.Config.Fallbacks, isPlaintext)
 }
 
 // sslRequest is the code of the SSLRequest message. It follows the message's length, in
@@ -232,21 +240,25 @@ const sslRequest = 80877103
 func (t Target) refusesTLS(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeouts.Ping)
 	defer cancel()
+
 	network, addr := pgconn.NetworkAddress(t.Config.Host, t.Config.Port)
 	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
+
 	deadline, _ := ctx.Deadline()
-	if conn.SetDeadline(deadline) != nil {
+	if err := conn.SetDeadline(deadline); err != nil {
 		return false
 	}
+
 	message := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 8), sslRequest)
-	answer := make([]byte, 1)
 	if _, err := conn.Write(message); err != nil {
 		return false
 	}
+
+	answer := make([]byte, 1)
 	_, err = io.ReadFull(conn, answer)
 	return err == nil && answer[0] == 'N'
 }
@@ -255,6 +267,7 @@ func (t Target) refusesTLS(ctx context.Context) bool {
 func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pgsession.PoolerDetector, error) {
 	bounded, cancel := context.WithTimeoutCause(ctx, t.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
+
 	unprepared := t.Config.Copy()
 	unprepared.DefaultQueryExecMode = pgx.QueryExecModeExec // a named statement would stay in a pooler's server session
 	conn, err := pgx.ConnectConfig(bounded, unprepared)
@@ -262,13 +275,17 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pg
 		return nil, nil, t.Explain(ctx, err)
 	}
 	defer conn.Close(bounded) //nolint:errcheck // a failed close does not affect the detected dialect
-	d, err := Detect(bounded, conn)
-	var poolers map[string]*pgsession.PoolerDetector
-	if err == nil && d.Name == PostgreSQL {
-		poolers = pgsession.PoolerDetectors(cfg.Log, cfg.URL, cfg.FollowerURL)
-		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
-	}
+
+	d, err := detectDialect(bounded, conn)
 	if err != nil {
+		return nil, nil, t.Explain(ctx, err)
+	}
+	if d.Name != PostgreSQL {
+		return d, nil, nil
+	}
+
+	poolers := pgsession.PoolerDetectors(cfg.Log, cfg.URL, cfg.FollowerURL)
+	if err := poolers[cfg.URL].Probe(bounded, conn.PgConn()); err != nil {
 		return nil, nil, t.Explain(ctx, err)
 	}
 	return d, poolers, nil
@@ -284,6 +301,7 @@ const ReadOnlySQL = "SHOW transaction_read_only"
 func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
+
 	var readOnly string
 	if err := db.Writes.QueryRow(bounded, ReadOnlySQL).Scan(&readOnly); err != nil {
 		return db.Target.Explain(ctx, err)
@@ -291,6 +309,7 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 	if readOnly != "off" && !cfg.ReadOnly {
 		return db.Target.connectError(ReasonReadOnly, nil)
 	}
+
 	return nil
 }
 

@@ -57,7 +57,7 @@ type DB struct {
 	// ClockOffset is the greatest difference between the clocks of the database's nodes.
 	ClockOffset time.Duration
 
-	tableID atomic.Pointer[string] // the identity on CockroachDB; nil on PostgreSQL
+	tableID atomic.Pointer[string] // CockroachDB's id of the table counter_shards, which a restore changes; nil on PostgreSQL
 }
 
 const (
@@ -77,19 +77,29 @@ const (
 // Open connects, and checks that the database accepts writes. The caller closes the DB.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
 	db := &DB{clock: &storage.Clock{}, Log: cfg.Log, Timeouts: cfg.Timeouts}
-	if err := db.open(ctx, cfg); err != nil {
+
+	if err := db.openPools(ctx, cfg); err != nil {
 		db.Close()
 		return nil, err
 	}
+	if err := db.checkWritable(ctx, cfg); err != nil {
+		db.Close()
+		return nil, err
+	}
+
+	db.ClockOffset = db.SQL.Traits.clockUncertainty(cfg.MaxClockOffset)
+	db.addLoops(ctx, db.SQL.Traits, cfg)
 	return db, nil
 }
 
-func (db *DB) open(ctx context.Context, cfg Config) error {
+// openPools detects the kind of database, and creates the connection pools for that kind.
+func (db *DB) openPools(ctx context.Context, cfg Config) error {
 	parsed, err := ParseURL(cfg.URL, cfg.Timeouts)
 	if err != nil {
 		return err
 	}
 	db.Target = Target{parsed.ConnConfig, cfg.Timeouts}
+
 	d, poolers, err := db.Target.detect(ctx, cfg)
 	if err != nil {
 		return err
@@ -98,54 +108,68 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	db.pooler, db.tlsSource = poolers[cfg.URL], sources[cfg.URL]
-	if db.SQL, err = NewCatalog(d.WithSchema(cfg.Schema)); err != nil {
+	db.pooler = poolers[cfg.URL]
+	db.tlsSource = sources[cfg.URL]
+
+	db.SQL, err = NewCatalog(d.WithSchema(cfg.Schema))
+	if err != nil {
 		return err
 	}
-	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
-	lead := &lastPrimary{}
 	db.Primary = db.newTracker()
+
+	logins := make(chan struct{}, maxConcurrentLogins)
+	followerLogins := make(chan struct{}, maxConcurrentLogins)
+	primaryHost := &lastPrimary{}
+
 	for _, p := range []struct {
 		pool **pgxpool.Pool
-		role PoolKind
+		kind PoolKind
 		url  string
 		size int
 	}{
-		{pool: &db.Writes, role: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
-		{pool: &db.Reads, role: PoolRead, url: cfg.URL, size: cfg.ReadConnections},
-		{pool: &db.FollowerPool, role: PoolFollower, url: d.followerURL(cfg), size: cfg.ReadConnections},
-		{pool: &db.Admin, role: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
-		{pool: &db.HeartbeatPool, role: poolHeartbeat, url: cfg.URL, size: 1},
-		{pool: &db.Probes, role: poolProbe, url: d.probeURL(cfg), size: 1},
+		{pool: &db.Writes, kind: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
+		{pool: &db.Reads, kind: PoolRead, url: cfg.URL, size: cfg.ReadConnections},
+		{pool: &db.FollowerPool, kind: PoolFollower, url: d.followerURL(cfg), size: cfg.ReadConnections},
+		{pool: &db.Admin, kind: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
+		{pool: &db.HeartbeatPool, kind: poolHeartbeat, url: cfg.URL, size: 1},
+		{pool: &db.Probes, kind: poolProbe, url: d.probeURL(cfg), size: 1},
 	} {
 		if p.url == "" {
 			continue
 		}
+
 		o := poolOptions{
-			settings: d.Settings(p.role, cfg.Timeouts), timeouts: cfg.Timeouts, size: p.size, shuffleHosts: d.gateways,
-			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url], tlsSource: sources[p.url], tracer: cfg.Tracer,
+			settings:     d.Settings(p.kind, cfg.Timeouts),
+			timeouts:     cfg.Timeouts,
+			size:         p.size,
+			shuffleHosts: d.gateways,
+			writes:       p.kind == PoolWrite || p.kind == PoolAdmin,
+			pooler:       poolers[p.url],
+			tlsSource:    sources[p.url],
+			tracer:       cfg.Tracer,
 		}
-		switch p.role {
+
+		switch p.kind {
 		case poolHeartbeat: // no limit: other logins must not delay the heartbeat
 		case PoolFollower, poolProbe: // separate limit: a hanging standby must not delay logins to the primary
 			o.logins = followerLogins
 		default:
 			o.logins = logins
 		}
-		if p.role == PoolFollower && db.Primary != nil {
+
+		if p.kind == PoolFollower && db.Primary != nil {
 			o.accept = pgconn.ValidateConnectTargetSessionAttrsPreferStandby
 		} else if db.Primary != nil {
-			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
+			o.lastPrimary = primaryHost
+			o.accept = db.Primary.ValidateConnect
 		}
-		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
+
+		*p.pool, err = openPool(ctx, p.url, o)
+		if err != nil {
 			return err
 		}
 	}
-	if err := db.checkWritable(ctx, cfg); err != nil {
-		return err
-	}
-	db.ClockOffset = d.clockUncertainty(cfg.MaxClockOffset)
-	db.addLoops(ctx, d, cfg)
+
 	return nil
 }
 
@@ -153,15 +177,22 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 	db.Heartbeat = newHeartbeat(db.sendHeartbeat, db.clock, &MinAsOf{}, cfg)
 	db.Loops = append(db.Loops, db.Heartbeat.run)
+
 	if d.Name == PostgreSQL {
 		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, snapshotInterval, cfg.Registerer).Run)
 	} else {
 		_, _ = db.readTableID(ctx, db.Writes) // fails before the first migration; the heartbeat tries again
 	}
+
 	if d.OneSlot {
-		db.placementLoader = &placementLoader{sql: db.SQL, log: cfg.Log, timeout: cfg.Timeouts.Placement, read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
-			return scanPlacement(db.Reads.Query(ctx, db.SQL.Text(ReadPlacement)))
-		}}
+		db.placementLoader = &placementLoader{
+			sql:     db.SQL,
+			log:     cfg.Log,
+			timeout: cfg.Timeouts.Placement,
+			read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
+				return scanPlacement(db.Reads.Query(ctx, db.SQL.Text(ReadPlacement)))
+			},
+		}
 		db.Loops = append(db.Loops, db.placementLoader.run)
 	}
 }
@@ -176,6 +207,7 @@ func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Con
 	if db.pooler.Pooled() {
 		installDialer(cfg, poolOptions{pooler: db.pooler, timeouts: db.Timeouts}, func(string) {}) // sends no cancel requests
 	}
+
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, db.Target.Explain(ctx, err)
@@ -188,11 +220,14 @@ func (db *DB) BatchLimit(ctx context.Context, configured int) int {
 	if db.SQL.Traits.BatchLimit == nil {
 		return configured
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
+
 	limit, advice := db.SQL.Traits.BatchLimit(ctx, db.Admin)
 	if advice != "" {
-		db.Log.Warn("the node limits its batch size, because CockroachDB replicates larger statements slowly: run the SQL in raise_by, and restart the node",
+		db.Log.Warn("the node limits its batch size, because CockroachDB replicates larger statements slowly: "+
+			"run the SQL in raise_by, and restart the node",
 			zap.Int("sets", min(limit, configured)), zap.String("raise_by", advice))
 	}
 	return min(limit, configured)
@@ -211,6 +246,7 @@ func (db *DB) Clock() *storage.Clock { return db.clock }
 func (db *DB) Now(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Read)
 	defer cancel()
+
 	var now time.Time
 	if err := db.Reads.QueryRow(ctx, db.SQL.Traits.Now).Scan(&now); err != nil {
 		return time.Time{}, fmt.Errorf("read the database's clock: %w", Unavailable(err))
@@ -243,6 +279,7 @@ func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", errURL)
 	}
+
 	cfg.ConnConfig.ConnectTimeout = timeouts.Connect
 	dialer := keepAliveDialer(timeouts.Ping)
 	cfg.ConnConfig.DialFunc = dialer.DialContext
@@ -274,6 +311,7 @@ type poolOptions struct {
 // BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	refreshTLS(cfg, o.tlsSource)
+
 	rememberHost := func(string) {}
 	switch {
 	case o.lastPrimary != nil:
@@ -282,9 +320,11 @@ func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	case o.shuffleHosts:
 		shuffleHosts(cfg)
 	}
+
 	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
 		return err
 	}
+
 	installDialer(cfg, o, rememberHost)
 	return nil
 }
@@ -294,14 +334,18 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
-	cfg.ConnConfig.OnNotice, cfg.ConnConfig.Tracer = recordWarning, o.tracer
+	cfg.ConnConfig.OnNotice = recordWarning
+	cfg.ConnConfig.Tracer = o.tracer
 	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
 	cfg.PingTimeout = o.timeouts.Ping
-	cfg.MaxConnLifetime, cfg.MaxConnLifetimeJitter = connLifetime, connLifetime/5
+	cfg.MaxConnLifetime = connLifetime
+	cfg.MaxConnLifetimeJitter = connLifetime / 5
+
 	pool, err := pgxpool.NewWithConfig(ctx, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)

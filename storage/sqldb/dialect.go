@@ -45,22 +45,24 @@ const (
 )
 
 // limitsOf returns a pool's timeouts and other session settings common to both databases.
-func limitsOf(r PoolKind, t Timeouts) map[string]string {
+func limitsOf(kind PoolKind, t Timeouts) map[string]string {
 	limits := map[string]string{
-		"application_name":  string(r),
-		"statement_timeout": milliseconds(t.statement(r)),
+		"application_name":  string(kind),
+		"statement_timeout": milliseconds(t.statement(kind)),
 	}
-	if r.reads() {
+
+	if kind.reads() {
 		limits["default_transaction_read_only"] = "on"
 		return limits
 	}
+
 	limits["idle_in_transaction_session_timeout"] = milliseconds(t.IdleInTransaction)
-	limits["lock_timeout"] = milliseconds(min(t.Lock, t.statement(r)))
+	limits["lock_timeout"] = milliseconds(min(t.Lock, t.statement(kind)))
 	return limits
 }
 
 // reads reports whether pools of this kind are read-only.
-func (r PoolKind) reads() bool { return r == PoolRead || r == PoolFollower || r == poolProbe }
+func (k PoolKind) reads() bool { return k == PoolRead || k == PoolFollower || k == poolProbe }
 
 // The statements that end a transaction, on both databases.
 const (
@@ -173,15 +175,17 @@ func (d *Traits) SQLFiles(files fs.FS, pattern string) iter.Seq2[string, string]
 // DetectSQL reads the server's version text, which tells PostgreSQL from CockroachDB.
 const DetectSQL = "SELECT version()"
 
-// Detect returns the server's dialect.
-func Detect(ctx context.Context, conn *pgx.Conn) (*Traits, error) {
+// detectDialect returns the server's dialect.
+func detectDialect(ctx context.Context, conn *pgx.Conn) (*Traits, error) {
 	var version string
 	if err := conn.QueryRow(ctx, DetectSQL).Scan(&version); err != nil {
 		return nil, err
 	}
+
 	if strings.HasPrefix(version, "CockroachDB") {
 		return CockroachDB.Traits(), nil
 	}
+
 	var major int
 	if _, err := fmt.Sscanf(version, "PostgreSQL %d", &major); err == nil && major < oldestPostgreSQL {
 		return nil, fmt.Errorf("PostgreSQL %d is %w: upgrade to %d or newer", major, errTooOld, oldestPostgreSQL)

@@ -53,24 +53,27 @@ type heartbeatReading struct {
 	last time.Time
 }
 
-func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *storage.Clock, floor *MinAsOf, cfg Config) *Heartbeat {
+func newHeartbeat(query func(context.Context) (heartbeatReading, error), clock *storage.Clock, minAsOf *MinAsOf, cfg Config) *Heartbeat {
 	f := promauto.With(cfg.Registerer)
 	h := &Heartbeat{
-		query:   ask,
+		query:   query,
 		timeout: cfg.Timeouts.Heartbeat,
 		clock:   clock,
-		MinAsOf: floor,
+		MinAsOf: minAsOf,
 		failing: f.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_storage_heartbeat_failing",
-			Help: "1 while this node's heartbeats to the primary fail. Standbys then get no heartbeat from this node, and counts grow older.",
+			Help: "1 while this node's heartbeats to the primary fail. " +
+				"Standbys then get no heartbeat from this node, and counts grow older.",
 		}),
 		ahead: f.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_storage_heartbeat_ahead_seconds",
-			Help: "How far the heartbeat is ahead of the primary's clock. Above 0, the clock was set back, and standbys serve no counts until the clock has caught up.",
+			Help: "How far the heartbeat is ahead of the primary's clock. " +
+				"Above 0, the clock was set back, and standbys serve no counts until the clock has caught up.",
 		}),
 		log:     cfg.Log,
 		outages: failurelog.New(cfg.Log, "heartbeat to the primary failed", "heartbeat to the primary succeeds again"),
 	}
+
 	h.markUp() // Open has just reached the primary
 	return h
 }
@@ -83,27 +86,30 @@ func (db *DB) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
 		}
 		return heartbeatReading{now: now}, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
 	defer cancel()
-	var b heartbeatReading
+
+	var reading heartbeatReading
 	var last *time.Time
-	_, err := db.Primary.Query(ctx, db.HeartbeatPool, ScanInto(new(int), &b.now, &last), db.SQL.Text("beat_heartbeat"))
+	_, err := db.Primary.Query(ctx, db.HeartbeatPool, ScanInto(new(int), &reading.now, &last), db.SQL.Text("beat_heartbeat"))
 	if readOnly(err) {
 		db.HeartbeatPool.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
 	}
 	if err != nil {
 		return heartbeatReading{}, fmt.Errorf("send heartbeat to the primary: %w", err)
 	}
+
 	if last != nil {
-		b.last = *last
+		reading.last = *last
 	}
-	return b, nil
+	return reading, nil
 }
 
 // run sends heartbeats until ctx ends.
 func (h *Heartbeat) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		b, err := h.query(ctx)
+		reading, err := h.query(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -112,8 +118,9 @@ func (h *Heartbeat) run(ctx context.Context) {
 		case err != nil:
 			h.recordFailure(err)
 		default:
-			h.recordSuccess(b)
+			h.recordSuccess(reading)
 		}
+
 		storage.SleepJitter(ctx, heartbeatInterval*9/10, heartbeatInterval*11/10)
 	}
 }
@@ -139,32 +146,37 @@ func (h *Heartbeat) outage() (time.Duration, error) {
 func (h *Heartbeat) recordFailure(err error) {
 	last := h.status.Load()
 	next := *last
-	next.err, next.closed = err, time.Since(last.lastSuccess) > h.timeout
+	next.err = err
+	next.closed = time.Since(last.lastSuccess) > h.timeout
 	h.status.Store(&next)
+
 	if next.closed && !last.closed {
 		close(next.down)
 	}
+
 	h.failing.Set(1)
 	h.outages.Record(err)
 }
 
-func (h *Heartbeat) recordSuccess(b heartbeatReading) {
+func (h *Heartbeat) recordSuccess(reading heartbeatReading) {
 	h.outages.Record(nil)
 	h.markUp()
 	h.failing.Set(0)
-	h.clock.Observe(b.now)
-	ahead := b.last.After(b.now)
-	if !ahead {
+	h.clock.Observe(reading.now)
+
+	if !reading.last.After(reading.now) {
 		h.ahead.Set(0)
 		h.clockBehind = false
 		return
 	}
-	h.MinAsOf.Raise(b.last)
-	h.ahead.Set(b.last.Sub(b.now).Seconds())
+
+	h.MinAsOf.Raise(reading.last)
+	h.ahead.Set(reading.last.Sub(reading.now).Seconds())
+
 	if !h.clockBehind {
 		h.clockBehind = true
 		h.log.Warn("the primary's clock was set back; followers serve no counts until that clock passes the time of the last heartbeat",
-			zap.Duration("behind", b.last.Sub(b.now)))
+			zap.Duration("behind", reading.last.Sub(reading.now)))
 	}
 }
 
@@ -216,7 +228,10 @@ type MinAsOf struct{ at atomic.Pointer[time.Time] }
 func (f *MinAsOf) Raise(t time.Time) {
 	for {
 		at := f.at.Load()
-		if at != nil && !t.After(*at) || f.at.CompareAndSwap(at, &t) {
+		if at != nil && !t.After(*at) {
+			return
+		}
+		if f.at.CompareAndSwap(at, &t) {
 			return
 		}
 	}

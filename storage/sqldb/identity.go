@@ -17,7 +17,7 @@ import (
 // logical restore changes the table's file. Only the OID differs if a copy made by CREATE
 // DATABASE takes the database's name.
 //
-// On CockroachDB, RESTORE gives each table a new id. The gateway takes the id from its cached schema.
+// On CockroachDB, RESTORE gives each table a new id. A CockroachDB node reads that id from its schema cache.
 func (s Scope) Identity() string {
 	table := Literal(s.Schema() + "counter_shards")
 	switch {
@@ -26,6 +26,7 @@ func (s Scope) Identity() string {
 	case s.Dialect.Name == CockroachDB:
 		return table + "::REGCLASS::INT8::TEXT"
 	}
+
 	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
 		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
 		"pg_relation_filenode(to_regclass(" + table + ")))"
@@ -41,19 +42,23 @@ func (db *DB) Identity() string {
 	return db.Primary.Identity()
 }
 
-// readTableID reads CockroachDB's identity and returns its clock. Calls must not overlap.
+// readTableID records CockroachDB's id of the table counter_shards, and returns the database's time.
+// A new id means that the database was restored. Calls must not overlap.
 func (db *DB) readTableID(ctx context.Context, pool *pgxpool.Pool) (now time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
 	defer cancel()
+
 	var id string
 	if err := pool.QueryRow(ctx, db.SQL.Text("beat_heartbeat")).Scan(&now, &id); err != nil {
 		return time.Time{}, err
 	}
+
 	if before := db.tableID.Load(); before != nil && *before != id {
 		db.Log.Info("reconnecting and reloading counts, because the database was restored", zap.String("identity", id))
 		db.Heartbeat.MinAsOf.Raise(now) // a follower read at an earlier time could still see the replaced table
 		db.resetPools()
 	}
+
 	db.tableID.Store(&id)
 	return now, nil
 }
@@ -64,9 +69,13 @@ func (db *DB) newTracker() *pgsession.PrimaryTracker {
 	if db.SQL.Traits.gateways {
 		return nil
 	}
+
 	t := &pgsession.PrimaryTracker{
-		SQL: db.SQL.Text("check_primary"), FallbackSQL: db.SQL.Text("check_primary_fallback"),
-		Unsupported: unsupported, OnChange: db.resetPools, Log: db.Log,
+		SQL:         db.SQL.Text("check_primary"),
+		FallbackSQL: db.SQL.Text("check_primary_fallback"),
+		Unsupported: unsupported,
+		OnChange:    db.resetPools,
+		Log:         db.Log,
 	}
 	if !guard.Timeline {
 		t.SQL = t.FallbackSQL

@@ -58,7 +58,7 @@ type netDialer struct {
 var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
 
 // errLoginWait means that a new connection timed out while it waited for other logins to finish.
-var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
+var errLoginWait = fmt.Errorf("%d: too many concurrent logins", context.DeadlineExceeded)
 
 // installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
 // with the host's name and port.
@@ -67,29 +67,35 @@ var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.Deadline
 // otherwise log in at once. Each login costs the server a process and a password check, so
 // on a busy server all logins would time out and start again.
 func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort string)) {
-	w := &netDialer{
-		dialer: keepAliveDialer(o.timeouts.Ping), connectTimeout: o.timeouts.Connect,
-		allowCancel: !o.writes && !o.pooler.Pooled(), hostnames: make(map[string]string), logins: o.logins,
+	d := &netDialer{
+		dialer:         keepAliveDialer(o.timeouts.Ping),
+		connectTimeout: o.timeouts.Connect,
+		allowCancel:    !o.writes && !o.pooler.Pooled(),
+		hostnames:      make(map[string]string),
+		logins:         o.logins,
 	}
+
 	lookUp := cfg.LookupFunc
 	cfg.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
 		addrs, err := lookUp(ctx, host)
 		for _, addr := range addrs {
-			w.hostnames[addr] = host
+			d.hostnames[addr] = host
 		}
 		return addrs, err
 	}
+
 	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := w.dial(ctx, network, addr)
+		conn, err := d.dial(ctx, network, addr)
 		if err != nil {
 			return nil, err // avoids a non-nil net.Conn that holds a nil pointer
 		}
 		return conn, nil
 	}
+
 	cfg.AfterConnect = func(_ context.Context, conn *pgconn.PgConn) error {
-		w.connected.Store(true)
+		d.connected.Store(true)
 		releaseLogin(conn.Conn())
-		onConnect(w.nameOf(conn.Conn().RemoteAddr().String()))
+		onConnect(d.nameOf(conn.Conn().RemoteAddr().String()))
 		return nil
 	}
 }
@@ -106,60 +112,67 @@ func releaseLogin(conn net.Conn) {
 }
 
 // nameOf replaces the IP address in addr with the hostname that resolved to it.
-func (w *netDialer) nameOf(addr string) string {
+func (d *netDialer) nameOf(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
-	if name, ok := w.hostnames[host]; ok && err == nil {
+	if name, ok := d.hostnames[host]; ok && err == nil {
 		return net.JoinHostPort(name, port)
 	}
 	return addr
 }
 
-func (w *netDialer) dial(ctx context.Context, network, addr string) (*netConn, error) {
-	if w.connected.Load() || w.isCancelDial(ctx) {
-		return w.dialToCancel(ctx, network, addr)
+func (d *netDialer) dial(ctx context.Context, network, addr string) (*netConn, error) {
+	if d.connected.Load() || d.isCancelDial(ctx) {
+		return d.dialToCancel(ctx, network, addr)
 	}
-	release, err := w.acquireLogin(ctx)
+
+	release, err := d.acquireLogin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := w.dialer.DialContext(ctx, network, addr)
+
+	conn, err := d.dialer.DialContext(ctx, network, addr)
 	if err != nil {
 		release()
 		return nil, err
 	}
+
 	return &netConn{Conn: conn, release: release}, nil
 }
 
 // isCancelDial reports whether pgx dials to cancel a connection attempt that timed out.
 // pgx uses a longer deadline for a cancel request than for connecting.
-func (w *netDialer) isCancelDial(ctx context.Context) bool {
+func (d *netDialer) isCancelDial(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
-	return ok && time.Until(end) > w.connectTimeout
+	return ok && time.Until(end) > d.connectTimeout
 }
 
-func (w *netDialer) dialToCancel(ctx context.Context, network, addr string) (*netConn, error) {
-	if !w.allowCancel && guard.Cancel {
+func (d *netDialer) dialToCancel(ctx context.Context, network, addr string) (*netConn, error) {
+	if !d.allowCancel && guard.Cancel {
 		return nil, errNoCancel
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	conn, err := w.dialer.DialContext(ctx, network, addr)
+
+	conn, err := d.dialer.DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
+
 	wrapped := &netConn{Conn: conn, release: func() {}}
 	wrapped.expireIn(closeTimeout)
 	return wrapped, nil
 }
 
 // acquireLogin waits for a place in the semaphore that limits concurrent logins. release is idempotent.
-func (w *netDialer) acquireLogin(ctx context.Context) (release func(), err error) {
-	if w.logins == nil {
+func (d *netDialer) acquireLogin(ctx context.Context) (release func(), err error) {
+	if d.logins == nil {
 		return func() {}, nil
 	}
+
 	select {
-	case w.logins <- struct{}{}:
-		return sync.OnceFunc(func() { <-w.logins }), nil
+	case d.logins <- struct{}{}:
+		return sync.OnceFunc(func() { <-d.logins }), nil
 	case <-ctx.Done():
 		return nil, errLoginWait
 	}
@@ -186,6 +199,7 @@ func (c *netConn) Close() error {
 func (c *netConn) expireIn(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.finalDeadline.IsZero() {
 		c.finalDeadline = time.Now().Add(d)
 		_ = c.Conn.SetDeadline(c.finalDeadline) // fails only on a closed connection
@@ -205,7 +219,7 @@ func (c *netConn) Write(p []byte) (int, error) {
 }
 
 func (c *netConn) expireOnTimeout(err error) {
-	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.expireIn(closeTimeout)
 	}
 }
@@ -225,6 +239,7 @@ func (c *netConn) SetWriteDeadline(t time.Time) error {
 func (c *netConn) bounded(t time.Time, set func(time.Time) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.finalDeadline.IsZero() && (t.IsZero() || t.After(c.finalDeadline)) {
 		t = c.finalDeadline
 	}

@@ -71,17 +71,21 @@ func (c *Catalog) setPlacement(number int64, homes storage.SlotRegions) (changed
 	if number <= c.newestStale.Load() || before != nil && number <= before.number {
 		return false, nil
 	}
+
 	p := &Placement{number: number, homes: homes, texts: map[string]Statements{}, lowest: map[string]storage.Slot{}}
 	for slot, region := range homes {
 		if p.texts[region] != nil {
 			continue
 		}
+
 		texts, err := Scope{Dialect: c.Traits, Column: PlacementColumn(number), Region: region, At: c.Traits.FollowAt}.Statements()
 		if err != nil {
 			return false, err
 		}
-		p.texts[region], p.lowest[region] = texts, storage.Slot(slot)
+		p.texts[region] = texts
+		p.lowest[region] = storage.Slot(slot)
 	}
+
 	return c.current.CompareAndSwap(before, p), nil
 }
 
@@ -92,10 +96,16 @@ func (c *Catalog) Invalidate(p *Placement) bool {
 	if p == nil {
 		return false
 	}
-	for old := c.newestStale.Load(); old < p.number && !c.newestStale.CompareAndSwap(old, p.number); {
-		old = c.newestStale.Load()
+
+	for {
+		newest := c.newestStale.Load()
+		if newest >= p.number || c.newestStale.CompareAndSwap(newest, p.number) {
+			break
+		}
 	}
-	if c.current.CompareAndSwap(p, nil) {
+
+	dropped := c.current.CompareAndSwap(p, nil)
+	if dropped {
 		c.signalStale()
 	}
 	return true
@@ -141,7 +151,8 @@ type placementLoader struct {
 
 // logFirstFailure logs a failed read, unless the previous read also failed.
 func (p *placementLoader) logFirstFailure(err error) {
-	if failed := err != nil; !p.failing.Swap(failed) && failed {
+	wasFailing := p.failing.Swap(err != nil)
+	if err != nil && !wasFailing {
 		p.log.Warn("cannot read which region stores each slot: writes continue, but may be slower until a retry succeeds", zap.Error(err))
 	}
 }
@@ -151,15 +162,21 @@ func (p *placementLoader) logFirstFailure(err error) {
 func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
+
 	number, homes, err := p.read(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read placement: %w", err)
 	}
+
 	changed, err := p.sql.setPlacement(number, homes)
+	if err != nil {
+		return false, err
+	}
 	if changed {
 		p.log.Info("loaded which region stores each slot: writes now query only that region", zap.Int64("placement", number))
 	}
-	return p.sql.current.Load() != nil, err
+
+	return p.sql.current.Load() != nil, nil
 }
 
 // run reloads the slot-to-region map whenever a failed statement shows that the map is outdated, until ctx ends.
@@ -178,12 +195,19 @@ func (p *placementLoader) run(ctx context.Context) {
 // reload retries until it has loaded a current slot-to-region map. It gives up if the table placements does not exist.
 func (p *placementLoader) reload(ctx context.Context) {
 	// The factors 3/4 and 1/3 make each wait a random 50 to 100% of the nominal backoff.
-	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
+	policy := &backoff.ExponentialBackOff{
+		InitialInterval:     placementWait * 3 / 4,
+		MaxInterval:         placementWaitMax * 3 / 4,
+		RandomizationFactor: 1.0 / 3,
+		Multiplier:          2,
+	}
+
 	_, _ = backoff.Retry(ctx, func() (bool, error) { // an error only says why the retries ended
 		placed, err := p.load(ctx)
 		if placed || IsUndefinedTable(err) || ctx.Err() != nil {
 			return placed, backoff.Permanent(err)
 		}
+
 		p.logFirstFailure(err)
 		return false, storage.ErrStaleMap
 	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
@@ -195,11 +219,14 @@ func (db *DB) LoadPlacement(ctx context.Context) {
 	if db.placementLoader == nil {
 		return
 	}
+
 	_, err := db.placementLoader.load(ctx)
 	if IsUndefinedTable(err) {
 		return
 	}
-	if db.placementLoader.logFirstFailure(err); err != nil {
+
+	db.placementLoader.logFirstFailure(err)
+	if err != nil {
 		db.SQL.signalStale()
 	}
 }
@@ -231,6 +258,7 @@ func (r *SlotCollector) Put(slot int64, region string) error {
 	case r.Regions[slot] != "":
 		return fmt.Errorf("slot %d has two regions, %q and %q", slot, r.Regions[slot], region)
 	}
+
 	r.Regions[slot] = region
 	r.seen++
 	return nil
@@ -256,17 +284,20 @@ type StoredPlacement struct {
 func ScanPlacements(rows pgx.Rows, _ error) ([]StoredPlacement, error) { // ForEachRow returns the error
 	var numbers []int64
 	homes := map[int64]*SlotCollector{}
+
 	var number, slot int64
 	var region string
 	_, err := pgx.ForEachRow(rows, []any{&number, &slot, &region}, func() error {
 		if homes[number] == nil {
-			numbers, homes[number] = append(numbers, number), &SlotCollector{}
+			numbers = append(numbers, number)
+			homes[number] = &SlotCollector{}
 		}
 		return homes[number].Put(slot, region)
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	var all []StoredPlacement
 	for _, n := range numbers {
 		if err := homes[n].Complete(); err != nil {
@@ -274,5 +305,6 @@ func ScanPlacements(rows pgx.Rows, _ error) ([]StoredPlacement, error) { // ForE
 		}
 		all = append(all, StoredPlacement{Number: n, Homes: homes[n].Regions})
 	}
+
 	return all, nil
 }

@@ -43,17 +43,19 @@ func scanTimestamp(row pgx.Row) (t time.Time, err error) {
 // tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
 const tcpUserTimeout = 3 * time.Second
 
-func postgresSettings(r PoolKind, t Timeouts) map[string]string {
-	if r == PoolWrite && !guard.SessionLimits {
-		return map[string]string{"application_name": string(r)}
+func postgresSettings(kind PoolKind, t Timeouts) map[string]string {
+	if kind == PoolWrite && !guard.SessionLimits {
+		return map[string]string{"application_name": string(kind)}
 	}
-	settings := withKeepAlive(withIndexLookups(limitsOf(r, t)))
-	if r == PoolAdmin {
+
+	settings := withKeepAlive(withIndexLookups(limitsOf(kind, t)))
+	if kind == PoolAdmin {
 		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
 	}
-	if r == PoolWrite {
+	if kind == PoolWrite {
 		settings["lock_timeout"] = milliseconds(t.HeadLock)
 	}
+
 	return settings
 }
 

@@ -53,6 +53,7 @@ func (s Scope) Home(alias string) string {
 	if s.Region == "" {
 		return ""
 	}
+
 	if alias != "" {
 		alias += "."
 	}
@@ -86,13 +87,16 @@ func (s Scope) AmongRows(key string) string {
 func (s Scope) AsOf() string { return "AS OF SYSTEM TIME " + s.At }
 
 // Statements renders the texts of the dialect's statements.
-func (s Scope) Statements() (texts Statements, err error) {
-	texts = Statements{}
+func (s Scope) Statements() (Statements, error) {
+	texts := Statements{}
 	for file, name := range s.Dialect.SQLFiles(Files, "sql/*/*.sql") {
-		if texts[Statement(name)], err = Render(Files, file, s); err != nil {
+		text, err := Render(Files, file, s)
+		if err != nil {
 			return nil, err
 		}
+		texts[Statement(name)] = text
 	}
+
 	return texts, nil
 }
 
@@ -102,10 +106,12 @@ func Render(files fs.FS, name string, data any) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", name, err)
 	}
+
 	parsed, err := template.New(name).Option("missingkey=error").Parse(StripComments(string(text)))
 	if err != nil {
 		return "", fmt.Errorf("parse %s: %w", name, err)
 	}
+
 	var out strings.Builder
 	if err := parsed.Execute(&out, data); err != nil {
 		return "", fmt.Errorf("render %s: %w", name, err)
@@ -115,7 +121,8 @@ func Render(files fs.FS, name string, data any) (string, error) {
 
 // StripComments removes the comment lines and the last semicolon of an SQL text.
 func StripComments(text string) string {
-	kept := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "--") })
+	isComment := func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "--") }
+	kept := slices.DeleteFunc(strings.Split(text, "\n"), isComment)
 	return strings.TrimSuffix(strings.TrimSpace(strings.Join(kept, "\n")), ";")
 }
 
@@ -125,11 +132,12 @@ func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "'
 // Parameters returns the types of a statement's parameters in order, taken from casts such as $1::INT8.
 func Parameters(sql string) []string {
 	var types []string
-	for _, found := range CastParameter().FindAllStringSubmatch(sql, -1) {
+	for _, found := range castParameter.FindAllStringSubmatch(sql, -1) {
 		var n int
 		if _, err := fmt.Sscan(found[1], &n); err != nil || n < 1 {
 			continue
 		}
+
 		for len(types) < n {
 			types = append(types, "")
 		}
@@ -138,10 +146,8 @@ func Parameters(sql string) []string {
 	return types
 }
 
-// CastParameter returns a pattern that matches an SQL parameter with a cast, such as $1::INT8[].
-func CastParameter() *regexp.Regexp {
-	return regexp.MustCompile(`\$([0-9]+)::([A-Z0-9]+(?:\[\])?)`)
-}
+// castParameter matches an SQL parameter with a cast, such as $1::INT8[].
+var castParameter = regexp.MustCompile(`\$([0-9]+)::([A-Z0-9]+(?:\[\])?)`)
 
 // SchemaName names the SQL schema that holds the tables. Empty means public.
 type SchemaName string

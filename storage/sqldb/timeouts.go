@@ -77,8 +77,8 @@ func (t Timeouts) Validate() error {
 func (t Timeouts) connectAndPing() time.Duration { return t.Connect + t.Ping }
 
 // statement returns the statement_timeout for a kind of connection pool.
-func (t Timeouts) statement(r PoolKind) time.Duration {
-	switch r {
+func (t Timeouts) statement(kind PoolKind) time.Duration {
+	switch kind {
 	case PoolFollower:
 		return t.FollowerRead
 	case poolProbe:

@@ -49,6 +49,7 @@ func CheckURL(text string) error {
 	if err != nil || text == "" || malformedURL(text) {
 		return errURL
 	}
+
 	for _, attempts := range hosts(cfg.ConnConfig) {
 		// The default, sslmode=prefer, tries TLS and then plaintext.
 		prefers := attempts[0].TLSConfig != nil && attempts[len(attempts)-1].TLSConfig == nil
@@ -56,6 +57,7 @@ func CheckURL(text string) error {
 			return errNoSSLMode
 		}
 	}
+
 	return nil
 }
 
@@ -72,7 +74,8 @@ func fileParameter(text, path string) string {
 
 var fileParameters = regexp.MustCompile(`(sslrootcert|sslcert|sslkey)\s*=\s*('[^']*'|[^&\s]*)`)
 
-var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
+var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: " +
+	"add sslmode=verify-full, or sslmode=disable on a network that you trust")
 
 // namesPrefer reports whether a connection string sets sslmode=prefer. pgx parses that mode and the
 // default alike. So namesPrefer makes the word "prefer" invalid, and checks whether parsing then fails.
@@ -99,12 +102,14 @@ func malformedURL(text string) bool {
 }
 
 // errURL quotes no part of the URL, because any part of a malformed URL may be the password.
-var errURL = errors.New("want postgres://user:password@host:port/database, with / @ : # ? % in a password written as %2F %40 %3A %23 %3F %25")
+var errURL = errors.New("want postgres://user:password@host:port/database, " +
+	"with / @ : # ? % in a password written as %2F %40 %3A %23 %3F %25")
 
 // hosts returns a URL's connection attempts, grouped by host. A host may have one attempt
 // with TLS and one without.
 func hosts(cfg *pgx.ConnConfig) [][]*pgconn.FallbackConfig {
 	endpoints := append([]*pgconn.FallbackConfig{{Host: cfg.Host, Port: cfg.Port, TLSConfig: cfg.TLSConfig}}, cfg.Fallbacks...)
+
 	var groups [][]*pgconn.FallbackConfig
 	for i, endpoint := range endpoints {
 		if i == 0 || endpoint.Host != endpoints[i-1].Host || endpoint.Port != endpoints[i-1].Port {
@@ -113,13 +118,18 @@ func hosts(cfg *pgx.ConnConfig) [][]*pgconn.FallbackConfig {
 		last := &groups[len(groups)-1]
 		*last = append(*last, endpoint)
 	}
+
 	return groups
 }
 
 // setHostOrder makes cfg try the hosts in the given order.
 func setHostOrder(cfg *pgx.ConnConfig, groups [][]*pgconn.FallbackConfig) {
 	endpoints := slices.Concat(groups...)
-	cfg.Host, cfg.Port, cfg.TLSConfig, cfg.Fallbacks = endpoints[0].Host, endpoints[0].Port, endpoints[0].TLSConfig, endpoints[1:]
+
+	cfg.Host = endpoints[0].Host
+	cfg.Port = endpoints[0].Port
+	cfg.TLSConfig = endpoints[0].TLSConfig
+	cfg.Fallbacks = endpoints[1:]
 }
 
 // shuffleHosts randomizes the order of a URL's hosts to balance connections across them.
@@ -141,6 +151,7 @@ func (l *lastPrimary) tryFirst(cfg *pgx.ConnConfig) {
 	if last == nil || len(cfg.Fallbacks) == 0 {
 		return
 	}
+
 	groups := hosts(cfg)
 	if i := slices.IndexFunc(groups, func(g []*pgconn.FallbackConfig) bool { return hostPort(g[0].Host, g[0].Port) == *last }); i > 0 {
 		setHostOrder(cfg, slices.Concat(groups[i:i+1], groups[:i], groups[i+1:]))

@@ -30,6 +30,7 @@ func (db *DB) ListVideos(ctx context.Context, slots []storage.Slot, after storag
 	if err != nil {
 		return nil, fmt.Errorf("list videos: %w", err)
 	}
+
 	videos := slices.DeleteFunc(page.videos, func(v storage.VideoID) bool { return page.last != "" && v > page.last })
 	slices.Sort(videos)
 	videos = slices.Compact(videos)
@@ -52,9 +53,14 @@ func (p *videoPage) add(limit int) func(pgx.Rows) error {
 			p.videos = append(p.videos, storage.VideoID(video))
 			return nil
 		})
-		if last := storage.VideoID(video); tag.RowsAffected() == int64(limit) && (p.last == "" || last < p.last) {
+		if err != nil {
+			return err
+		}
+
+		last := storage.VideoID(video)
+		if tag.RowsAffected() == int64(limit) && (p.last == "" || last < p.last) {
 			p.last = last
 		}
-		return err
+		return nil
 	}
 }

@@ -29,10 +29,13 @@ type SnapshotWatcher struct {
 
 // NewSnapshotWatcher returns a SnapshotWatcher and registers its snapshot age metric. pool must connect to the primary.
 func NewSnapshotWatcher(pool *pgxpool.Pool, interval time.Duration, registerer prometheus.Registerer) *SnapshotWatcher {
-	return &SnapshotWatcher{pool: pool, interval: interval, age: promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
+	age := promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
 		Name: "likewise_storage_oldest_snapshot_seconds",
-		Help: "For how long this node has seen the same oldest backend_xmin on the primary. High means that an open transaction keeps dead rows, and writes slow down.",
-	})}
+		Help: "For how long this node has seen the same oldest backend_xmin on the primary. " +
+			"High means that an open transaction keeps dead rows, and writes slow down.",
+	})
+
+	return &SnapshotWatcher{pool: pool, interval: interval, age: age}
 }
 
 // Run updates the snapshot age metric periodically until ctx ends. A failed query leaves the
@@ -40,19 +43,23 @@ func NewSnapshotWatcher(pool *pgxpool.Pool, interval time.Duration, registerer p
 func (w *SnapshotWatcher) Run(ctx context.Context) {
 	var oldest string
 	var since time.Time
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(w.interval):
 		}
+
 		xmin, err := w.sample(ctx)
 		if err != nil {
 			continue // not logged: the heartbeat loop already logs that the primary is down
 		}
+
 		now := time.Now()
 		if xmin != oldest {
-			oldest, since = xmin, now
+			oldest = xmin
+			since = now
 		}
 		w.age.Set(now.Sub(since).Seconds())
 	}
@@ -65,6 +72,7 @@ const sampleTimeout = 4 * time.Second
 func (w *SnapshotWatcher) sample(ctx context.Context) (xmin string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
+
 	err = w.pool.QueryRow(ctx, OldestSnapshotSQL).Scan(&xmin)
 	return xmin, err
 }

@@ -50,6 +50,7 @@ func (d *PoolerDetector) Probe(ctx context.Context, conn *pgconn.PgConn) error {
 	if result.Err != nil {
 		return result.Err
 	}
+
 	if len(result.Rows) != 1 || string(result.Rows[0][0]) != "t" {
 		d.markPooled(conn)
 	}
@@ -61,7 +62,8 @@ func (d *PoolerDetector) Probe(ctx context.Context, conn *pgconn.PgConn) error {
 func (d *PoolerDetector) Pooled() bool { return d != nil && d.pooled.Load() }
 
 func (d *PoolerDetector) markPooled(conn *pgconn.PgConn) {
-	if !d.pooled.Swap(true) {
+	wasPooled := d.pooled.Swap(true)
+	if !wasPooled {
 		d.log.Info("connection pooler detected: each transaction sets its own timeouts", zap.Stringer("address", conn.Conn().RemoteAddr()))
 	}
 }
@@ -74,6 +76,7 @@ func (d *PoolerDetector) Configure(ctx context.Context, cfg *pgx.ConnConfig, set
 		maps.Copy(cfg.RuntimeParams, settings)
 		return nil
 	}
+
 	if !d.probed.Load() {
 		probe := cfg.Config.Copy()
 		probe.ValidateConnect = d.Probe
@@ -83,6 +86,7 @@ func (d *PoolerDetector) Configure(ctx context.Context, cfg *pgx.ConnConfig, set
 		}
 		_ = conn.Close(ctx) // the connection was needed only to detect a pooler
 	}
+
 	if d.pooled.Load() {
 		configurePooled(cfg, settings)
 	} else {
@@ -94,6 +98,7 @@ func (d *PoolerDetector) Configure(ctx context.Context, cfg *pgx.ConnConfig, set
 func configurePooled(cfg *pgx.ConnConfig, settings map[string]string) {
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	cfg.RuntimeParams[applicationName] = settings[applicationName]
+
 	addValidation(cfg, func(_ context.Context, conn *pgconn.PgConn) error {
 		conn.CustomData()[settingsKey] = LocalSQL(settings)
 		return nil
@@ -105,6 +110,7 @@ func configurePooled(cfg *pgx.ConnConfig, settings map[string]string) {
 // next connection is configured for the pooler.
 func (d *PoolerDetector) configureDirect(cfg *pgx.ConnConfig, settings map[string]string) {
 	maps.Copy(cfg.RuntimeParams, settings)
+
 	keepOpen := cfg.OnPgError
 	cfg.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
 		if loggingIn := conn.PID() == 0; loggingIn && err.Code == "08P01" { // PgBouncer refuses a parameter
@@ -112,11 +118,15 @@ func (d *PoolerDetector) configureDirect(cfg *pgx.ConnConfig, settings map[strin
 		}
 		return keepOpen(conn, err)
 	}
+
 	addValidation(cfg, func(ctx context.Context, conn *pgconn.PgConn) error {
-		if err := d.Probe(ctx, conn); err != nil || !d.pooled.Load() {
+		if err := d.Probe(ctx, conn); err != nil {
 			return err
 		}
-		return errNewPooler
+		if d.pooled.Load() {
+			return errNewPooler
+		}
+		return nil
 	})
 }
 

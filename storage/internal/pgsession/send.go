@@ -36,6 +36,7 @@ func LocalSQL(settings map[string]string) string {
 			fmt.Fprintf(&values, "('%s', '%s'), ", local, settings[name])
 		}
 	}
+
 	return fmt.Sprintf(localSettings, values.String())
 }
 
@@ -57,6 +58,7 @@ func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 		}
 		batch = &pgx.Batch{QueuedQueries: slices.Insert(slices.Clone(batch.QueuedQueries), at, &pgx.QueuedQuery{SQL: text})}
 	}
+
 	return conn.SendBatch(ctx, batch).Close()
 }
 

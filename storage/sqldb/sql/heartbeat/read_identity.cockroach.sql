@@ -1,4 +1,4 @@
--- The database's identity, as the transaction of a job sees it. A snapshot from before a restore has the old identity.
+-- The id of the table counter_shards, as the transaction of a job sees it. A restore changes the id, and an earlier snapshot has the old id.
 -- Index: none.
 -- Most rows read: 0.
 -- Regions accessed: none.
