@@ -65,14 +65,15 @@ CREATE TABLE IF NOT EXISTS public.moves (
     CONSTRAINT moves_region_check CHECK (region <> '')
 ) LOCALITY GLOBAL;
 
--- One row for each schema version that a migration completed. oldest_binary is the lowest schema version of a binary that may use it.
+-- One row for each schema version that a migration completed. oldest_binary is the lowest schema version of a binary that may use it. schema_hash is the hash of the statements that created the schema.
 CREATE TABLE IF NOT EXISTS public.likewise_versions (
     version       INT8 NOT NULL,
     oldest_binary INT8 NOT NULL,
+    schema_hash   TEXT NOT NULL,
     CONSTRAINT likewise_versions_pkey PRIMARY KEY (version)
 ) LOCALITY GLOBAL;
 
--- Every role may read the version, so that existing roles need no new grant after an upgrade.
+-- Every role may read the version, because nodes and commands check the version at their start.
 GRANT SELECT ON TABLE public.likewise_versions TO public;
 
 -- The incarnation of each node name. It rises with each start and orders the node's gossip messages.
@@ -94,34 +95,23 @@ CREATE TABLE IF NOT EXISTS public.videos (
     CONSTRAINT videos_state_check CHECK (state IN (1, 2, 3))
 ) LOCALITY GLOBAL;
 
--- The region that serves each slot. The highest epoch is the current one.
-CREATE TABLE IF NOT EXISTS public.topology (
-    epoch      INT8        NOT NULL,
-    slot       INT8        NOT NULL,
-    region     TEXT        NOT NULL,
-    created_at TIMESTAMPTZ NOT NULL DEFAULT now(),
-    CONSTRAINT topology_pkey PRIMARY KEY (epoch, slot),
-    CONSTRAINT topology_epoch_check CHECK (epoch >= 1),
-    CONSTRAINT topology_slot_check CHECK (slot BETWEEN 0 AND 255),
-    CONSTRAINT topology_region_check CHECK (region <> '')
-) LOCALITY GLOBAL;
-
--- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table.
+-- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table. If counts_async is true, a write leaves the counter shards to the projector.
 CREATE TABLE IF NOT EXISTS public.slots (
-    slot        INT8 NOT NULL,
+    slot         INT8 NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-west1' WHEN slot <= 153 THEN 'europe-west1' WHEN slot <= 204 THEN 'europe-west4' ELSE 'asia-northeast1' END) STORED,
-    next_offset INT8 NOT NULL DEFAULT 1,
+    next_offset  INT8 NOT NULL DEFAULT 1,
+    counts_async BOOL NOT NULL DEFAULT false,
     CONSTRAINT slots_pkey PRIMARY KEY (slot),
     CONSTRAINT slots_slot_check CHECK (slot BETWEEN 0 AND 255),
     CONSTRAINT slots_next_offset_check CHECK (next_offset >= 1)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- The slot's counting mode. If it is true, a write leaves the counter shards to the projector.
-ALTER TABLE public.slots ADD COLUMN IF NOT EXISTS counts_async BOOL NOT NULL DEFAULT false;
-
 -- Every batch writes a new version of a head. Only short snapshot reads need old versions, so these versions can expire early.
 ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
+
+-- One head per slot.
+INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
 -- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS public.reactions (
@@ -140,6 +130,12 @@ CREATE TABLE IF NOT EXISTS public.reactions (
     CONSTRAINT reactions_version_check CHECK (version >= 1),
     CONSTRAINT reactions_counter_slot_check CHECK (counter_slot BETWEEN 0 AND 255)
 ) LOCALITY REGIONAL BY ROW AS home_region;
+
+-- The sweeper finds tombstones by their age.
+CREATE INDEX IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
+
+-- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
+CREATE INDEX IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
 
 -- A video's counts are the sum of its counter shards. rev starts at the current time in microseconds and rises by one per update.
 CREATE TABLE IF NOT EXISTS public.counter_shards (
@@ -160,7 +156,7 @@ CREATE TABLE IF NOT EXISTS public.counter_shards (
 -- Keeps old row versions for an hour. A region that is cut off can read counts that far back.
 ALTER TABLE public.counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
--- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id.
+-- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id. cause says why the reaction changed. NULL means that the user changed it.
 CREATE TABLE IF NOT EXISTS public.changes (
     slot         INT8        NOT NULL,
     log_offset   INT8        NOT NULL,
@@ -174,13 +170,11 @@ CREATE TABLE IF NOT EXISTS public.changes (
     counter_slot INT8        NOT NULL,
     attempt_id   UUID        NOT NULL,
     changed_at   TIMESTAMPTZ NOT NULL,
+    cause        INT2,
     CONSTRAINT changes_pkey PRIMARY KEY (slot, log_offset),
     CONSTRAINT changes_slot_check CHECK (slot BETWEEN 0 AND 255),
     CONSTRAINT changes_transition_check CHECK (previous IN (0, 1, 2) AND next IN (0, 1, 2) AND previous <> next)
 ) LOCALITY REGIONAL BY ROW AS home_region;
-
--- Why the reaction changed. NULL means that the user changed it. The column has no default, so that no database rewrites the log.
-ALTER TABLE public.changes ADD COLUMN IF NOT EXISTS cause INT2;
 
 -- The results of writes that had an idempotency key. Every read filters by expires_at.
 CREATE TABLE IF NOT EXISTS public.idempotency (
@@ -203,17 +197,7 @@ CREATE TABLE IF NOT EXISTS public.idempotency (
 -- The database deletes expired idempotency records.
 ALTER TABLE public.idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
 
--- One head per slot.
-INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
-
--- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
-INSERT INTO public.topology (epoch, slot, region)
-SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-west1' WHEN slot <= 153 THEN 'europe-west1' WHEN slot <= 204 THEN 'europe-west4' ELSE 'asia-northeast1' END
-  FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM public.topology)
-    ON CONFLICT (epoch, slot) DO NOTHING;
-
--- The position of each background job in each slot. The cursor 'counts' belongs to the projector: the counter shards include the changes before next_offset, and every write acknowledged before as_of.
+-- The position of each background job in each slot. The cursor 'counts' belongs to the projector: the counter shards include the changes before next_offset, and every write acknowledged before as_of. A job that scans a table instead of the log stores its position in last_key.
 CREATE TABLE IF NOT EXISTS public.cursors (
     name        TEXT        NOT NULL,
     slot        INT8        NOT NULL,
@@ -222,24 +206,22 @@ CREATE TABLE IF NOT EXISTS public.cursors (
     next_offset INT8        NOT NULL,
     as_of       TIMESTAMPTZ NOT NULL,
     updated_at  TIMESTAMPTZ NOT NULL,
+    last_key    TEXT        NOT NULL DEFAULT '',
     CONSTRAINT cursors_pkey PRIMARY KEY (name, slot),
     CONSTRAINT cursors_slot_check CHECK (slot BETWEEN 0 AND 255)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Count reads find the cursors of asynchronous slots. With synchronous counting, the index has no entry with the name 'counts'. PostgreSQL has no such index: with as_of in an index, each update by the projector would leave dead index entries for count reads to visit.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS cursors_async ON public.cursors (name, slot, as_of) WHERE as_of < 'infinity';
+CREATE INDEX IF NOT EXISTS cursors_async ON public.cursors (name, slot, as_of) WHERE as_of < 'infinity';
+
+-- Count reads also read the cursors, so old cursors must stay as long as old counter shards.
+ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
 -- Every slot starts with synchronous counting, which has the as-of 'infinity' and ignores next_offset.
 INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
 SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;
 
--- Count reads also read the cursors, so old cursors must stay as long as old counter shards.
-ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
-
--- The last key that a job has finished, for jobs that walk through a table instead of the log.
-ALTER TABLE public.cursors ADD COLUMN IF NOT EXISTS last_key TEXT NOT NULL DEFAULT '';
-
--- The reconciler's walk through all videos has one cursor, in slot 0.
+-- The reconciler's scan of all videos has one cursor, in slot 0.
 INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at) VALUES ('reconcile', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
 
 -- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide.
@@ -263,13 +245,7 @@ CREATE TABLE IF NOT EXISTS public.audits (
 CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id, counter_slot);
 
 -- The audit records of one video are listed newest first.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
-
--- The sweeper finds tombstones by their age.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
-
--- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
+CREATE INDEX IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
 
 -- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS public.erasures (
@@ -283,7 +259,7 @@ CREATE TABLE IF NOT EXISTS public.erasures (
 ) LOCALITY GLOBAL;
 
 -- The job finds incomplete erasures.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (due_at) WHERE user_id <> '';
+CREATE INDEX IF NOT EXISTS erasures_pending ON public.erasures (due_at) WHERE user_id <> '';
 
 -- The key for the hashes of erased user ids. It never changes, so every backup has it.
 CREATE TABLE IF NOT EXISTS public.erasure_key (
@@ -310,56 +286,82 @@ SELECT c.video_id, c.likes, c.dislikes
   FROM (SELECT video_id, sum(likes)::INT8 AS likes, sum(dislikes)::INT8 AS dislikes FROM public.counter_shards GROUP BY video_id) AS c
  WHERE NOT EXISTS (SELECT 1 FROM public.videos AS v WHERE v.video_id = c.video_id AND v.state = 3);
 
+-- The region that serves each slot. The highest epoch is the current one.
+CREATE TABLE IF NOT EXISTS public.topology (
+    epoch      INT8        NOT NULL,
+    slot       INT8        NOT NULL,
+    region     TEXT        NOT NULL,
+    created_at TIMESTAMPTZ NOT NULL DEFAULT now(),
+    CONSTRAINT topology_pkey PRIMARY KEY (epoch, slot),
+    CONSTRAINT topology_epoch_check CHECK (epoch >= 1),
+    CONSTRAINT topology_slot_check CHECK (slot BETWEEN 0 AND 255),
+    CONSTRAINT topology_region_check CHECK (region <> '')
+) LOCALITY GLOBAL;
+
+-- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
+INSERT INTO public.topology (epoch, slot, region)
+SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-west1' WHEN slot <= 153 THEN 'europe-west1' WHEN slot <= 204 THEN 'europe-west4' ELSE 'asia-northeast1' END
+  FROM generate_series(0, 255) AS s (slot)
+ WHERE NOT EXISTS (SELECT 1 FROM public.topology)
+    ON CONFLICT (epoch, slot) DO NOTHING;
+
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (7, 2)
+INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
+VALUES (1, 1, '8fd7d41b775966c5')
     ON CONFLICT (version) DO NOTHING;
 
--- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
+-- Nodes log in as likewise_write. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_write LOGIN;
 
--- A node's writes may connect to the database.
+-- Nodes may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 
--- A node's writes may use the schema.
+-- Nodes may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
--- A node's writes.
+-- Nodes.
 GRANT SELECT ON TABLE public.topology, public.erasure_key, public.placements TO likewise_write;
 
--- A node's writes.
-GRANT SELECT, INSERT ON TABLE public.changes, public.audits TO likewise_write;
+-- Nodes.
+GRANT SELECT, INSERT ON TABLE public.audits TO likewise_write;
 
--- A node's writes.
-GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
+-- Nodes.
+GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
 
--- A node's writes.
-GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency, public.erasures, public.likewise_imports TO likewise_write;
+-- Nodes.
+GRANT SELECT, INSERT, DELETE ON TABLE public.changes TO likewise_write;
 
--- A node's writes: a limit for every session.
+-- Nodes.
+GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.cursors, public.erasures, public.likewise_imports TO likewise_write;
+
+-- Nodes.
+GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE public.reactions, public.counter_shards, public.idempotency TO likewise_write;
+
+-- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
 
--- A node's writes: a limit for every session.
+-- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET lock_timeout = '3000';
 
--- A node's writes: a limit for every session.
+-- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET statement_timeout = '4000';
 
--- A node's strong reads log in as likewise_read. It has no password: give it one, or certificates.
+-- Commands that only read log in as likewise_read. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_read LOGIN;
 
--- A node's strong reads may connect to the database.
+-- Commands that only read may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 
--- A node's strong reads may use the schema.
+-- Commands that only read may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
--- A node's strong reads.
-GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.slots, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits TO likewise_read;
+-- Commands that only read.
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.placements, public.slots, public.reactions, public.changes, public.audits TO likewise_read;
 
--- A node's strong reads: a limit for every session.
+-- Commands that only read: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
 
--- A node's strong reads: a limit for every session.
+-- Commands that only read: a limit for every session.
 ALTER ROLE likewise_read SET statement_timeout = '4000';
 
 -- A node's follower reads log in as likewise_counts_reader. It has no password: give it one, or certificates.
@@ -379,36 +381,6 @@ ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';
 
 -- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_counts_reader SET statement_timeout = '1000';
-
--- A node's deletions log in as likewise_sweep. It has no password: give it one, or certificates.
-CREATE ROLE IF NOT EXISTS likewise_sweep LOGIN;
-
--- A node's deletions may connect to the database.
-GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
-
--- A node's deletions may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_sweep;
-
--- A node's deletions.
-GRANT SELECT, DELETE ON TABLE public.reactions, public.idempotency, public.changes TO likewise_sweep;
-
--- A node's deletions.
-GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;
-
--- A node's deletions.
-GRANT SELECT, UPDATE, DELETE ON TABLE public.counter_shards TO likewise_sweep;
-
--- A node's deletions.
-GRANT SELECT, INSERT, UPDATE ON TABLE public.cursors TO likewise_sweep;
-
--- A node's deletions: a limit for every session.
-ALTER ROLE likewise_sweep SET idle_in_transaction_session_timeout = '2000';
-
--- A node's deletions: a limit for every session.
-ALTER ROLE likewise_sweep SET lock_timeout = '3000';
-
--- A node's deletions: a limit for every session.
-ALTER ROLE likewise_sweep SET statement_timeout = '4000';
 
 -- A site's own queries log in as likewise_site. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_site LOGIN;
