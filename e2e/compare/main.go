@@ -69,7 +69,9 @@ func main() {
 	default:
 		err = compare(ctx, o)
 	}
-	if stop(); err != nil {
+	stop()
+
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
@@ -81,16 +83,20 @@ func compare(ctx context.Context, o options) (err error) {
 	if err := b.start(ctx); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(os.Stdout, "%s. Medians of %d rounds of %s. CPU time is per call.\n", b.postgres.Describe(), o.rounds, o.duration)
-	fmt.Fprintf(os.Stdout, "%-36s %-9s %8s %9s %10s %12s  %s\n", "load", "service", "calls/s", "p99", "server CPU", "database CPU", "Likewise's rate ÷ this rate")
+	fmt.Fprintf(os.Stdout, "%-36s %-9s %8s %9s %10s %12s  %s\n",
+		"load", "service", "calls/s", "p99", "server CPU", "database CPU", "Likewise's rate ÷ this rate")
+
 	for _, t := range b.targets { // gives the pages some counts, even if -loads selects no writes
 		if _, err := b.measure(ctx, t, allLoads()[1], b.duration); err != nil {
 			return err
 		}
 	}
+
 	for _, l := range allLoads() {
 		if o.loads.MatchString(l.name) {
-			if err := b.compareLoad(ctx, l); err != nil {
+			if err := b.compareLoad(ctx, l, b.targets); err != nil {
 				return fmt.Errorf("%s: %w", l.name, err)
 			}
 		}
@@ -98,25 +104,37 @@ func compare(ctx context.Context, o options) (err error) {
 	if err := b.verify(ctx); err != nil {
 		return err
 	}
+
+	regional := load{name: "writes in three regions", kind: "hot", connections: 256}
+	if o.loads.MatchString(regional.name) {
+		if err := b.measureRegions(ctx, regional); err != nil {
+			return fmt.Errorf("%s: %w", regional.name, err)
+		}
+	}
+
 	fmt.Fprintln(os.Stdout, "No call failed. The replies were right, and all counts equal a recount.")
 	return nil
 }
 
 // compareLoad runs all rounds of one load, and prints a line for each service.
-func (b *bench) compareLoad(ctx context.Context, l load) error {
+func (b *bench) compareLoad(ctx context.Context, l load, targets []*target) error {
 	if err := b.postgres.Set(ctx, "commit_delay", fmt.Sprint(l.flush.Microseconds())); err != nil {
 		return err
 	}
-	targets := slices.DeleteFunc(slices.Clone(b.targets), func(t *target) bool { return l.flush > 0 && t.name == "redis" })
+
+	// The slow disk is a setting of PostgreSQL, so it would not affect Redis.
+	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return l.flush > 0 && t.name == "redis" })
 	for _, t := range targets {
 		if err := b.warmUp(ctx, t, l); err != nil {
 			return err
 		}
 	}
+
 	// The tables grow faster than autovacuum analyzes them. With old statistics, the table service would scan its tables.
 	if err := errors.Join(b.postgres.Exec(ctx, "own", "VACUUM ANALYZE"), b.postgres.Exec(ctx, "likewise", "VACUUM ANALYZE")); err != nil {
 		return err
 	}
+
 	runs := map[*target][]run{}
 	order := slices.Clone(targets)
 	for range b.rounds {
@@ -129,6 +147,7 @@ func (b *bench) compareLoad(ctx context.Context, l load) error {
 		}
 		slices.Reverse(order)
 	}
+
 	for _, t := range targets {
 		report(l, t, runs[t], runs[targets[0]])
 	}
@@ -144,13 +163,16 @@ func report(l load, t *target, runs, likewise []run) {
 		}
 		return slices.Sorted(slices.Values(values))
 	}
+
 	middle := len(runs) / 2
 	fmt.Fprintf(os.Stdout, "%-36s %-9s %8.0f %6.1f ms %7.0f µs %9.0f µs", l.name, t.name,
 		sorted(func(i int) float64 { return runs[i].rate() })[middle],
 		sorted(func(i int) float64 { return runs[i].P99 / 1000 })[middle],
 		sorted(func(i int) float64 { return runs[i].serverCPU / runs[i].Calls })[middle],
 		sorted(func(i int) float64 { return runs[i].databaseCPU / runs[i].Calls })[middle])
-	if ratios := sorted(func(i int) float64 { return likewise[i].rate() / runs[i].rate() }); t.name != "likewise" {
+
+	if t.name != "likewise" {
+		ratios := sorted(func(i int) float64 { return likewise[i].rate() / runs[i].rate() })
 		fmt.Fprintf(os.Stdout, "  %.2f (%.2f to %.2f)", ratios[middle], ratios[0], ratios[len(ratios)-1])
 	}
 	fmt.Fprintln(os.Stdout)

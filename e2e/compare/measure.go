@@ -29,7 +29,9 @@ func (r run) rate() float64 { return r.Calls / r.Micros * 1e6 }
 
 // measure sends a load to a service for the given time.
 func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
-	server, database := cpuTime(t.server), cpuTime(t.database)
+	serverBefore := cpuTime(t.servers...)
+	databaseBefore := cpuTime(t.database)
+
 	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections),
 		"--duration", fmt.Sprint(int(duration.Seconds())), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
 		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(time.Now().Nanosecond())).CombinedOutput()
@@ -42,39 +44,54 @@ func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Du
 	if r.Failed > 0 || r.Calls == 0 {
 		return r, fmt.Errorf("%s failed %.0f of %.0f calls", t.name, r.Failed, r.Calls)
 	}
-	r.serverCPU, r.databaseCPU = cpuTime(t.server)-server, cpuTime(t.database)-database
+
+	r.serverCPU = cpuTime(t.servers...) - serverBefore
+	r.databaseCPU = cpuTime(t.database) - databaseBefore
 	return r, nil
 }
 
 // warmUp fills a service's caches and pools. With -profiles, it then profiles Likewise in a run that is not reported.
 func (b *bench) warmUp(ctx context.Context, t *target, l load) error {
-	if _, err := b.measure(ctx, t, l, 2*time.Second); err != nil || b.profiles == "" || t.name != "likewise" {
+	if _, err := b.measure(ctx, t, l, 2*time.Second); err != nil {
 		return err
 	}
+	if b.profiles == "" || t.opsAddr == "" {
+		return nil
+	}
+
 	loadErr := make(chan error, 1)
 	go func() {
 		_, err := b.measure(ctx, t, l, 10*time.Second)
 		loadErr <- err
 	}()
-	profile, err := call(ctx, http.MethodGet, b.opsAddr+"/debug/pprof/profile?seconds=9", "", "")
+
+	profile, err := call(ctx, http.MethodGet, t.opsAddr+"/debug/pprof/profile?seconds=9", "", "")
 	return errors.Join(err, <-loadErr, os.WriteFile(filepath.Join(b.profiles, l.name+".pprof"), profile, 0o600))
 }
 
-// cpuTime returns the microseconds of CPU time that a process and its children have used.
-func cpuTime(pid int) (micros float64) {
+// cpuTime returns the microseconds of CPU time that the given processes and their children have used.
+func cpuTime(pids ...int) (micros float64) {
 	const microsPerTick = 10_000
-	children, _ := process.ChildrenOf(pid)
-	for _, pid := range append(children, pid) {
+
+	var descendants []int
+	for _, pid := range pids {
+		children, _ := process.ChildrenOf(pid)
+		descendants = append(descendants, children...)
+	}
+
+	for _, pid := range append(descendants, pids...) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
 			continue // the child has exited, so its time is now in its parent's total
 		}
+
 		// See proc_pid_stat(5): utime, stime, cutime and cstime.
 		for _, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))[11:15] {
 			ticks, _ := strconv.ParseFloat(field, 64)
 			micros += ticks * microsPerTick
 		}
 	}
+
 	return micros
 }
 
@@ -88,7 +105,7 @@ const recountLikewise = `DO $$ BEGIN ASSERT NOT EXISTS (
 func (b *bench) verify(ctx context.Context) error {
 	// wrk sees only the HTTP status, but Likewise reports a page's failed videos inside a reply with status 200.
 	// A video counts as canceled if wrk disconnects at the end of a run.
-	metrics, err := call(ctx, http.MethodGet, b.opsAddr+"/metrics", "", "")
+	metrics, err := call(ctx, http.MethodGet, b.targets[0].opsAddr+"/metrics", "", "")
 	if err != nil {
 		return err
 	}
@@ -97,10 +114,12 @@ func (b *bench) verify(ctx context.Context) error {
 			return fmt.Errorf("likewise failed videos of pages: %s", match[0])
 		}
 	}
+
 	for _, t := range b.targets {
 		if err := checkReplies(ctx, t); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
+
 		if t.name == "likewise" {
 			err = b.postgres.Exec(ctx, "likewise", recountLikewise)
 		} else {
@@ -110,6 +129,7 @@ func (b *bench) verify(ctx context.Context) error {
 			return fmt.Errorf("recount of %s: %w", t.name, err)
 		}
 	}
+
 	return nil
 }
 
@@ -117,6 +137,7 @@ func (b *bench) verify(ctx context.Context) error {
 // and a user's page must then show two likes and one dislike. The page must also show the user's own like.
 func checkReplies(ctx context.Context, t *target) (err error) {
 	const counts = `"likes":"2",\s*"dislikes":"1"`
+
 	var reply []byte
 	for i, click := range []string{"ann LIKE", "ann LIKE", "bob LIKE", "bob DISLIKE", "eve LIKE"} {
 		user, reaction, _ := strings.Cut(click, " ")
@@ -128,6 +149,7 @@ func checkReplies(ctx context.Context, t *target) (err error) {
 	if !regexp.MustCompile(counts).Match(reply) {
 		return fmt.Errorf("wrong reply to a write: %s", reply)
 	}
+
 	reply, err = call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?videoIds=checked&ownReaction=true", tokenOf("ann"), "")
 	if err == nil && !regexp.MustCompile(counts+`.*"ownReaction":(1|\{"reaction":\s*"LIKE")`).Match(reply) {
 		return fmt.Errorf("wrong page: %s", reply)
@@ -139,16 +161,19 @@ func checkReplies(ctx context.Context, t *target) (err error) {
 func call(ctx context.Context, method, target, token, body string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+target, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+
 	resp, err := new(http.Client).Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	reply, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s %s: %s: %s", method, target, resp.Status, reply)

@@ -36,13 +36,15 @@ type bench struct {
 	postgres *postgres.Server
 	targets  []*target // Likewise comes first
 	children []*process.Process
-	opsAddr  string // of the Likewise node
 }
 
 // target is a running service.
 type target struct {
-	name, addr       string
-	server, database int // process IDs
+	name     string
+	addr     string
+	opsAddr  string // empty unless the service is Likewise
+	servers  []int  // the process IDs of the service
+	database int    // the process ID of the database
 }
 
 // start starts the databases and the services. The caller must call close, also after an error.
@@ -50,39 +52,51 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if b.dir, err = os.MkdirTemp("", "likewise-compare"); err != nil {
 		return err
 	}
+
 	options := postgres.Options{Settings: map[string]string{"shared_buffers": "1GB", "max_wal_size": "8GB", "commit_siblings": "0"}}
 	if b.postgres, err = postgres.Start(ctx, options); err != nil {
 		return err
 	}
+
 	var addrs [5]string
 	for i := range addrs {
 		if addrs[i], err = loopback.FreeAddr(ctx, loopback.Host()); err != nil {
 			return err
 		}
 	}
-	redisAddr, self := addrs[3], "/proc/self/exe"
-	b.opsAddr = addrs[4]
+
+	redisAddr := addrs[3]
 	host, port, _ := net.SplitHostPort(redisAddr)
 	redis, err := b.startChild(ctx, redisAddr, "redis-server", "--bind", host, "--port", port, "--protected-mode", "no",
 		"--dir", b.dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
-	err = errors.Join(err, b.writeLoadFiles(), b.postgres.CreateDatabase(ctx, "likewise"), b.postgres.CreateDatabase(ctx, "own"))
 	if err != nil {
 		return err
 	}
+
+	err = errors.Join(b.writeLoadFiles(), b.postgres.CreateDatabase(ctx, "likewise"), b.postgres.CreateDatabase(ctx, "own"))
+	if err != nil {
+		return err
+	}
+
 	b.targets = []*target{
-		{name: "likewise", addr: addrs[0], database: b.postgres.Pid()},
+		{name: "likewise", addr: addrs[0], opsAddr: addrs[4], database: b.postgres.Pid()},
 		{name: "table", addr: addrs[1], database: b.postgres.Pid()},
 		{name: "redis", addr: addrs[2], database: redis},
 	}
+
+	const self = "/proc/self/exe"
 	for i, command := range [][]string{
-		{b.likewise, "serve", "--region", "eu", "--listen", addrs[0], "--ops-listen", b.opsAddr, "--database-url", b.postgres.URL("likewise")},
+		{b.likewise, "serve", "--region", "eu", "--listen", addrs[0], "--ops-listen", addrs[4], "--database-url", b.postgres.URL("likewise")},
 		{self, "-serve", "table", addrs[1], b.postgres.URL("own")},
 		{self, "-serve", "redis", addrs[2], redisAddr},
 	} {
-		if b.targets[i].server, err = b.startChild(ctx, addrs[i], command...); err != nil {
+		pid, err := b.startChild(ctx, addrs[i], command...)
+		if err != nil {
 			return err
 		}
+		b.targets[i].servers = []int{pid}
 	}
+
 	return nil
 }
 
@@ -92,16 +106,19 @@ func (b *bench) startChild(ctx context.Context, addr string, command ...string) 
 	if err != nil {
 		return 0, err
 	}
+
 	log, err := os.CreateTemp(b.dir, "log")
 	if err != nil {
 		return 0, err
 	}
 	defer log.Close()
+
 	child, err := process.Start(process.Spec{Path: path, Args: command[1:], Env: []string{"LIKEWISE_JWT_SECRET=" + secret}, Output: log})
 	if err != nil {
 		return 0, err
 	}
 	b.children = append(b.children, child)
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	err = child.AwaitReady(ctx, func() error {
@@ -114,6 +131,7 @@ func (b *bench) startChild(ctx context.Context, addr string, command ...string) 
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w\n%s", command[0], err, process.Tail(log.Name()))
 	}
+
 	return child.Pid(), nil
 }
 
@@ -123,6 +141,7 @@ func (b *bench) writeLoadFiles() error {
 	for i := range users {
 		tokens.WriteString(tokenOf(fmt.Sprint("user-", i)) + "\n")
 	}
+
 	return errors.Join(
 		os.WriteFile(filepath.Join(b.dir, "tokens"), []byte(tokens.String()), 0o600),
 		os.WriteFile(filepath.Join(b.dir, "load.lua"), loadScript, 0o600))
@@ -155,6 +174,7 @@ func runService(ctx context.Context, name, addr, database string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	server := http.Server{Addr: addr, Handler: service.Handler(store, []byte(secret))} //nolint:gosec // timeouts would only slow this service
 	return server.ListenAndServe()
 }
