@@ -77,7 +77,7 @@ linters:
             - { pkg: likewise/cmd, desc: imports go cmd → regions → routing and storage }
         # Commands share code only through cli. Only the demo and the Lab may use another command's package.
         cmd-commands:
-          files: ["**/cmd/likewise/internal/**", "!**/cmd/likewise/internal/{bench,demo,lab}/**", "!$test"]
+          files: ["**/cmd/likewise/internal/**", "!**/cmd/likewise/internal/{demo,lab}/**", "!$test"]
           list-mode: lax
           allow: [likewise/cmd/likewise/internal/cli, likewise/cmd/likewise/internal/relay] # changes uses the relay's reader
           deny: [{ pkg: likewise/cmd, desc: "move the shared code to internal/cli" }]
@@ -155,7 +155,7 @@ linters:
           deny:
             - { pkg: github.com/hashicorp/memberlist, desc: only routing/membership/memberlist.go imports memberlist }
         pgx:
-          files: ["$all", "!**/cmd/likewise/script_test.go", "!**/cmd/likewise/internal/bench/**", "!**/cmd/likewise/internal/lab/naive/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
+          files: ["$all", "!**/cmd/likewise/script_test.go", "!**/cmd/likewise/internal/lab/naive/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
           deny:
             - { pkg: github.com/jackc/pgx, desc: SQL is known in storage only }
             - { pkg: github.com/cockroachdb/cockroach-go, desc: SQL is known in storage only }
@@ -173,7 +173,7 @@ linters:
             - { pkg: likewise/regions/internal/testkit, desc: no test helper in the binary }
             - { pkg: likewise/storage/storagetest, desc: no test helper in the binary }
         deploy:
-          files: ["$all", "!$test", "!**/cmd/likewise/internal/{bench,demo,lab}/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/cmd/likewise/internal/{demo,lab}/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
           deny:
             - { pkg: likewise/deploy/local, desc: "only the demo, the Lab and tests start a deployment" }
         # One way to do a thing.

@@ -26,7 +26,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/client_model v0.6.3 // the gathered metrics that the status page reads
 	github.com/prometheus/common v0.72.0 // tests: parses the metrics of a running node
-	github.com/prometheus/procfs v0.22.0 // the CPU time of the processes that a benchmark measures
+	github.com/prometheus/procfs v0.22.0 // tests: the memory use of a node
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript runs command lines and checks their output
 	github.com/rs/cors v1.11.1 // answers browsers from other origins
 	github.com/schollz/progressbar/v3 v3.19.1 // progress bars of long commands

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
@@ -38,39 +35,6 @@ func newIdleNode(tb testing.TB, options ...nodeOption) *node {
 	tb.Cleanup(n.counts.Close)
 	tb.Cleanup(n.Close)
 	return n
-}
-
-// emptyService returns empty counts without reading the cache.
-type emptyService struct {
-	likewisev1connect.UnimplementedReactionServiceHandler
-}
-
-func (emptyService) GetCounts(context.Context, *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
-	return &likewisev1.GetCountsResponse{Counts: &likewisev1.Counts{}}, nil
-}
-
-// BenchmarkGetCounts compares a cached count read with a stub GetCounts that does no work. Both run behind the same
-// interceptors, over Connect and HTTP/1.1.
-func BenchmarkGetCounts(b *testing.B) {
-	for name, service := range map[string]likewisev1connect.ReactionServiceHandler{"cache": nil, "empty": emptyService{}} {
-		b.Run(name, func(b *testing.B) {
-			server := httptest.NewServer(newIdleNode(b, func(_ *Config, deps *Deps) { deps.Service = service }).publicHTTP.Handler)
-			defer server.Close()
-			transport := &http.Transport{MaxIdleConnsPerHost: 64}
-			defer transport.CloseIdleConnections()
-			client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, server.URL)
-			b.ReportAllocs()
-			b.SetParallelism(16)
-			b.ResetTimer()
-			b.RunParallel(func(pb *testing.PB) {
-				for pb.Next() {
-					if _, err := client.GetCounts(b.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}); err != nil {
-						b.Error(err)
-					}
-				}
-			})
-		})
-	}
 }
 
 // BenchmarkButton measures the like button's three REST calls, with cached counts, and without a connection or a database.

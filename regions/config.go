@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
@@ -175,9 +174,6 @@ type Deps struct {
 	DescribeDatabase func(context.Context) status.Database
 	// AnnounceLeaving asks the other nodes to send no new calls to this node. The Server calls it when the drain begins.
 	AnnounceLeaving func(context.Context) error
-	// Service, if set, replaces the real ReactionService. Benchmarks set a stub here to measure only the HTTP handling
-	// and the interceptors.
-	Service likewisev1connect.ReactionServiceHandler
 
 	// Log receives the node's log entries.
 	Log *zap.Logger

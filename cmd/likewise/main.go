@@ -14,7 +14,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"likewise/cmd/likewise/internal/admin"
-	"likewise/cmd/likewise/internal/bench"
 	"likewise/cmd/likewise/internal/capacity"
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/cmd/likewise/internal/client"
@@ -59,10 +58,8 @@ type commands struct {
 	Restore   admin.Restore   `cmd:"" group:"Manage data:" help:"Replace all data by a backup of pg_dump."`
 	User      admin.User      `cmd:"" group:"Manage data:" help:"Clear, merge, erase or export one user's data."`
 
-	Capacity  capacity.Command  `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`
-	Bench     bench.Command     `cmd:"" group:"Plan:" help:"Measure throughput and latency."`
-	BenchNode bench.NodeCommand `cmd:"" group:"Plan:" hidden:"" help:"Run a helper process of bench."`
-	SQL       admin.SQL         `cmd:"" name:"sql" group:"Plan:" help:"Print every SQL statement that a node can send."`
+	Capacity capacity.Command `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`
+	SQL      admin.SQL        `cmd:"" name:"sql" group:"Plan:" help:"Print every SQL statement that a node can send."`
 
 	Version    cli.Version    `cmd:"" group:"Other:" help:"Print the version."`
 	Completion cli.Completion `cmd:"" group:"Other:" help:"Print a script for shell completion."`

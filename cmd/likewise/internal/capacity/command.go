@@ -38,7 +38,7 @@ type Command struct {
 
 // Help returns the command's description and example.
 func (*Command) Help() string {
-	return `The command only calculates, and connects to no server. Write a large number as 500M, 500e6 or 500000000: k is a thousand, M a million, and G a billion. To measure the rates of your own machines, run "likewise bench".
+	return `The command only calculates, and connects to no server. Write a large number as 500M, 500e6 or 500000000: k is a thousand, M a million, and G a billion. BENCHMARKS.md says how to measure the rates of your own machines.
 
 Example:
   likewise capacity --changes-per-day 20M --reads-per-day 100M --db postgres`

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/url"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,8 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
-	"likewise/cmd/likewise/internal/lab/load"
 	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/storage"
 	"likewise/storage/groupcommit"
@@ -28,8 +27,10 @@ const (
 	maxClients = 2048
 	// coldVideos share the likes that do not go to the hot video.
 	coldVideos = 10_000
-	// rowConnections is the pool size of the designs with one transaction per like.
-	rowConnections = 16
+
+	// The clients send likes for warmUpTime before a measurement starts. The measurement lasts measuredTime.
+	warmUpTime   = 400 * time.Millisecond
+	measuredTime = 800 * time.Millisecond
 )
 
 type measureRequest struct {
@@ -55,7 +56,7 @@ type measurement struct {
 
 // design is an open store of one of the designs that the panel compares.
 type design struct {
-	set   func(context.Context, storage.Set) (storage.Result, error)
+	set   func(context.Context, storage.Set) error
 	close func()
 }
 
@@ -74,50 +75,87 @@ func (l *lab) measure(ctx context.Context, req measureRequest) (measurement, err
 	if l.Store.Dialect() != sqldb.PostgreSQL {
 		return measurement{}, errors.New("this panel needs PostgreSQL")
 	}
+
 	l.measureMu.Lock()
 	defer l.measureMu.Unlock()
+
 	if err := l.db.ResetScratch(ctx); err != nil {
 		return measurement{}, err
 	}
+
 	d, err := open()
 	if err != nil {
 		return measurement{}, err
 	}
 	defer d.close()
+
 	return d.run(ctx, req)
 }
 
 // run lets each client send the like of a new user as soon as its previous like is stored.
 func (d design) run(ctx context.Context, req measureRequest) (measurement, error) {
-	var sent atomic.Int64
-	result, err := load.Run(ctx, load.Config{
-		Clients: req.Clients, WarmUp: 400 * time.Millisecond, Duration: 800 * time.Millisecond,
-		Do: func(ctx context.Context, _ int) error {
-			video, user := req.randomVideo(), strconv.FormatInt(sent.Add(1), 10)
-			for {
-				_, err := d.set(ctx, storage.Set{Slot: slotOf(video, user), Video: video, User: storage.UserID(user), Desired: storage.Like})
-				if overloaded, ok := errors.AsType[*storage.OverloadedError](err); !ok || !storage.Sleep(ctx, overloaded.RetryAfter) {
+	var (
+		users     atomic.Int64 // how many users have sent a like
+		stored    atomic.Int64 // how many likes were acknowledged during the measurement
+		latencies = make([][]time.Duration, req.Clients)
+	)
+	start := time.Now().Add(warmUpTime)
+	end := start.Add(measuredTime)
+
+	clients, ctx := errgroup.WithContext(ctx)
+	for client := range req.Clients {
+		clients.Go(func() error {
+			for time.Now().Before(end) {
+				sent := time.Now()
+				if err := d.like(ctx, req.randomVideo(), strconv.FormatInt(users.Add(1), 10)); err != nil {
 					return err
 				}
+
+				now := time.Now()
+				if now.Before(start) {
+					continue
+				}
+
+				// A like that is in flight at the end counts for the latency, but not for the rate.
+				latencies[client] = append(latencies[client], now.Sub(sent))
+				if now.Before(end) {
+					stored.Add(1)
+				}
 			}
-		},
-	})
-	return measurement{result.PerSecond(), result.Latency.P50.Seconds() * 1000}, err
+			return nil
+		})
+	}
+	err := clients.Wait()
+
+	all := slices.Concat(latencies...)
+	if err != nil || len(all) == 0 {
+		return measurement{}, err
+	}
+	slices.Sort(all)
+
+	return measurement{
+		PerSecond: float64(stored.Load()) / measuredTime.Seconds(),
+		Wait:      all[len(all)/2].Seconds() * 1000,
+	}, nil
+}
+
+// like stores a user's like. It retries while the store is overloaded.
+func (d design) like(ctx context.Context, video storage.VideoID, user string) error {
+	for {
+		err := d.set(ctx, storage.Set{Slot: slotOf(video, user), Video: video, User: storage.UserID(user), Desired: storage.Like})
+		overloaded, ok := errors.AsType[*storage.OverloadedError](err)
+		if !ok {
+			return err
+		}
+
+		if !storage.Sleep(ctx, overloaded.RetryAfter) {
+			return err
+		}
+	}
 }
 
 func (l *lab) openRows(ctx context.Context, rows int) (design, error) {
-	scratch, err := url.Parse(l.DatabaseURL)
-	if err != nil {
-		return design{}, errors.New("the database's URL cannot be parsed") // err would show the password
-	}
-	query := scratch.Query()
-	query.Set("search_path", naive.ScratchSchema)
-	query.Set("enable_seqscan", "off") // as in Likewise: a plan for an empty table would soon be slow
-	scratch.RawQuery = query.Encode()
-	if err := naive.Migrate(ctx, scratch.String()); err != nil {
-		return design{}, err
-	}
-	store, err := naive.OpenRows(ctx, naive.StoreConfig{URL: scratch.String(), Connections: rowConnections}, rows)
+	store, err := l.db.OpenRows(ctx, rows)
 	if err != nil {
 		return design{}, err
 	}
@@ -132,20 +170,30 @@ func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, e
 	if err != nil {
 		return design{}, err
 	}
-	if err = store.Migrate(ctx, schema.Spec{Homes: storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))}); err == nil && mode == projection.Async {
+
+	err = store.Migrate(ctx, schema.Spec{Homes: storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))})
+	if err == nil && mode == projection.Async {
 		err = projection.SetMode(ctx, store.DB, mode, func(int) {})
 	}
 	if err != nil {
 		store.Close()
 		return design{}, err
 	}
+
 	running, stop := context.WithCancel(ctx)
 	var loops sync.WaitGroup
 	loops.Go(func() { _ = store.Run(running, ctx) }) // Set reports every failure
 	loops.Go(func() { projection.New(store.DB, storage.AllSlots, zap.NewNop(), nil).Run(running) })
-	return design{store.Set, func() {
-		stop()
-		loops.Wait()
-		store.Close()
-	}}, nil
+
+	return design{
+		set: func(ctx context.Context, set storage.Set) error {
+			_, err := store.Set(ctx, set)
+			return err
+		},
+		close: func() {
+			stop()
+			loops.Wait()
+			store.Close()
+		},
+	}, nil
 }

@@ -1,5 +1,5 @@
 // Package naive holds the obvious designs of a like counter, as baselines for sqlstore.Store.
-// The demo compares correctness, and the benchmarks compare speed.
+// The demo compares correctness, and the Lab also compares speed.
 //
 // # For the demo
 //
@@ -24,9 +24,6 @@
 // LabDB has three naive counters that show the effect of each click. LabDB also damages a stored
 // count on purpose, so that the Lab can show the repair.
 //
-// # For benchmarks
-//
-// Two stores can replace sqlstore.Store in a node, with the same durability. BlindStore sends
-// one statement and stores no users. RowStore runs one transaction for each write, with one or
-// a few counter rows for each video.
+// RowStore counts correctly, and is as durable as sqlstore.Store. It runs one transaction for each
+// write, with one or several counter rows for each video.
 package naive
