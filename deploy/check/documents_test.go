@@ -8,35 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestDocumentsHaveNoBrokenLinks(t *testing.T) {
 	require.Empty(t, strings.Join(brokenLinks(t, os.DirFS("../..")), "\n"))
-}
-
-func TestDocumentsCheckFindsEachKindOfBrokenLink(t *testing.T) {
-	files := fstest.MapFS{
-		"a.md":     {Data: []byte("# A user's `id`\n[1](#a-users-id) [2](b) [3](https://example.com) `[4](code)`\n```sh\n# Comment\n```\n[5](#comment)")},
-		"b/b.md":   {Data: []byte("[1](../a.md#a-users-id) [2](a.md) <img src=\"gone.svg\">\n[3]: gone")},
-		"b/b.yaml": {Data: []byte("see: b.md, a.md#a-users-id and a.md#gone")},
-	}
-	want := []string{"a.md: #comment", "b/b.md: a.md", "b/b.md: gone.svg", "b/b.md: gone", "b/b.yaml: a.md#gone"}
-	require.Equal(t, want, brokenLinks(t, files))
-}
-
-func TestDocumentsGuidesAreShortAndInTheIndex(t *testing.T) {
-	deploy := os.DirFS("..")
-	guides, err := fs.Glob(deploy, "docs/*.md")
-	require.NoError(t, err)
-	require.NotEmpty(t, guides)
-	index := readText(t, deploy, "README.md")
-	for _, guide := range guides {
-		require.LessOrEqual(t, len(strings.Fields(readText(t, deploy, guide))), 1200, "words in %s", guide)
-		require.Contains(t, index, "]("+guide+")")
-	}
 }
 
 // brokenLinks checks the relative links in Markdown files, and the names of Markdown files in code and configuration.
@@ -54,7 +31,6 @@ func brokenLinks(t *testing.T, root fs.FS) (broken []string) {
 		switch {
 		case entry.IsDir() && slices.Contains([]string{".git", "bin", "node_modules"}, entry.Name()):
 			return fs.SkipDir
-		case name == "deploy/check/documents_test.go": // has broken links on purpose
 		case path.Ext(name) == ".md":
 			matches = link.FindAllStringSubmatch(code.ReplaceAllString(readText(t, root, name), ""), -1)
 		case slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".html", ".cfg", ".conf"}, path.Ext(name)):

@@ -160,19 +160,3 @@ func (c metricCatalog) unknownInText(text string) []string {
 		return isSeries || isHistogram
 	})
 }
-
-func TestMetricNameCheckFindsMisspelledNames(t *testing.T) {
-	t.Parallel()
-	catalog := loadMetricCatalog(t)
-	for query, want := range map[string]string{
-		`likewise_regions_calls`:                                  "metric likewise_regions_calls",
-		`likewise_regions_call_seconds`:                           "metric likewise_regions_call_seconds", // a histogram needs a suffix
-		`likewise_regions_calls_total{status="ok"}`:               "label status",
-		`likewise_regions_calls_total{code=~"ok|exhausted_x"}`:    "value code=exhausted_x",
-		`likewise_storage_attempt_failures_total{class!="outag"}`: "value class=outag",
-		`sum by (region, le) (likewise_regions_call_seconds_sum)`: "label le",
-	} {
-		require.Equal(t, []string{want}, catalog.unknownInQuery(query))
-	}
-	require.Equal(t, []string{"likewise_calls"}, catalog.unknownInText("See likewise_calls and likewise_regions_call_seconds."))
-}

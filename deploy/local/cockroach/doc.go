@@ -13,6 +13,5 @@
 // A started cluster listens only on loopback, without TLS or a password, so do not use it on a shared machine.
 // On Linux, no node outlives the calling process.
 //
-// The package's tests run a fake binary. They check the arguments and the error handling,
-// but prove nothing about the real CockroachDB.
+// No test of this package starts a cluster.
 package cockroach

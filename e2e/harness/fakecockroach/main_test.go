@@ -92,9 +92,3 @@ func requireSQLState(t *testing.T, code string, err error) {
 	require.ErrorAs(t, err, &pgErr)
 	require.Equal(t, code, pgErr.Code, pgErr.Message)
 }
-
-func queryValue[T any](t *testing.T, conn *pgx.Conn, sql string) (value T) {
-	t.Helper()
-	require.NoError(t, conn.QueryRow(t.Context(), sql).Scan(&value), sql)
-	return value
-}

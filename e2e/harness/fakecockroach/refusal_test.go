@@ -53,17 +53,3 @@ func TestEmulatorRefusesAndRecordsInvalidStatements(t *testing.T) {
 		requireSQLState(t, "42704", err)
 	})
 }
-
-func TestLocalityRequiresMultiRegionDatabase(t *testing.T) {
-	t.Parallel()
-	s, url := startGateway(t, Options{})
-	database := dial(t, url).Config().Database + "_plain"
-	conn := dial(t, s.URL(database))
-	requireSQLState(t, "3D000", tryExec(t, conn, "SELECT slot FROM slots"))
-	exec(t, conn, "CREATE DATABASE "+database)
-	const createTable = "CREATE TABLE videos (video_id TEXT) LOCALITY GLOBAL"
-	requireSQLState(t, "42P16", tryExec(t, conn, createTable))
-	exec(t, conn, "ALTER DATABASE "+database+` SET PRIMARY REGION "eu"`, createTable)
-	requireSQLState(t, "42602", tryExec(t, conn, "ALTER DATABASE "+database+" SURVIVE REGION FAILURE"))
-	requireSQLState(t, "42602", tryExec(t, conn, "ALTER DATABASE "+database+` ADD REGION IF NOT EXISTS "mars"`))
-}

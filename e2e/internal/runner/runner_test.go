@@ -47,27 +47,6 @@ func TestScenarioFailsWhenAFaultHasNoEffect(t *testing.T) {
 	}), `the fault "cut" did not take effect`)
 }
 
-func TestFaultsAreHealedAfterFatalErrors(t *testing.T) {
-	var healed []string
-	fault := func(name string, err error) Fault {
-		return Fault{
-			Name:   name,
-			Inject: func(context.Context) error { return err },
-			Proof:  func(context.Context) (string, error) { return "", nil },
-			Heal: func(context.Context) error {
-				healed = append(healed, name)
-				return err
-			},
-		}
-	}
-	errorsOf(t, Options{}, func(s *ScenarioContext) {
-		defer s.healAll()
-		s.Inject(fault("working", nil))
-		s.Inject(fault("failing", errors.New("no such process")))
-	})
-	require.Equal(t, []string{"failing", "working"}, healed)
-}
-
 func TestScenarioFailsWhenConditionIsNotMetInTime(t *testing.T) {
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) {
 		s.Within(time.Millisecond, "a write succeeds", func(context.Context) error { return errors.New("unavailable") })

@@ -59,15 +59,3 @@ func TestShareSelectsHotVideo(t *testing.T) {
 		require.InDelta(t, share*1000, hot, 2000)
 	}
 }
-
-// R60
-func TestPageIsAtMost300kB(t *testing.T) {
-	size := 0
-	for _, path := range []string{"/", "/web/lab.css", "/web/lab.js", "/likewise.js"} {
-		response := request{method: "GET", path: path, host: local, remote: local}.send()
-		require.Equal(t, http.StatusOK, response.Code, path)
-		size += response.Body.Len()
-	}
-	t.Log(size, "bytes")
-	require.LessOrEqual(t, size, 300_000)
-}

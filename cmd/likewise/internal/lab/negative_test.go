@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNegativeControlsAreOpenWithoutAccessCheck(t *testing.T) {
+func TestWithoutAccessCheckControlsAreOpen(t *testing.T) {
 	guardAccess = false
 	defer func() { guardAccess = true }()
 	for name, attack := range attacks {
