@@ -41,6 +41,7 @@ func NewAuthority() (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generating the authority's key: %w", err)
 	}
+
 	template, err := newTemplate("Likewise local authority")
 	if err != nil {
 		return nil, err
@@ -49,6 +50,7 @@ func NewAuthority() (*Authority, error) {
 	template.BasicConstraintsValid = true
 	template.MaxPathLenZero = true
 	template.KeyUsage = x509.KeyUsageCertSign
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the authority's certificate: %w", err)
@@ -57,6 +59,7 @@ func NewAuthority() (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parsing the authority's certificate: %w", err)
 	}
+
 	return &Authority{cert: cert, key: key, pem: encode("CERTIFICATE", der)}, nil
 }
 
@@ -69,6 +72,7 @@ func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("generating a key for node %q: %w", node, err)
 	}
+
 	template, err := newTemplate(node)
 	if err != nil {
 		return nil, nil, err
@@ -76,14 +80,17 @@ func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 	template.DNSNames = []string{PeerName}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, private.Public(), a.key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("signing the certificate of node %q: %w", node, err)
 	}
+
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		return nil, nil, fmt.Errorf("encoding the key of node %q: %w", node, err)
 	}
+
 	return encode("CERTIFICATE", der), encode("PRIVATE KEY", pkcs8), nil
 }
 
@@ -94,6 +101,7 @@ func (a *Authority) Write(dir, node string) (Files, error) {
 	if err != nil {
 		return Files{}, err
 	}
+
 	files := Files{
 		CA:   filepath.Join(dir, "ca.pem"),
 		Cert: filepath.Join(dir, node+".pem"),
@@ -102,11 +110,13 @@ func (a *Authority) Write(dir, node string) (Files, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Files{}, fmt.Errorf("creating the certificate folder: %w", err)
 	}
+
 	for path, content := range map[string][]byte{files.CA: a.pem, files.Cert: cert, files.Key: key} {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			return Files{}, fmt.Errorf("writing a certificate: %w", err)
 		}
 	}
+
 	return files, nil
 }
 
@@ -115,6 +125,7 @@ func newTemplate(name string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generating a serial number: %w", err)
 	}
+
 	now := time.Now()
 	return &x509.Certificate{
 		SerialNumber: serial,

@@ -34,6 +34,7 @@ func Start(ctx context.Context, config Config) (*Cluster, error) {
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
+
 	c := &Cluster{config: config.withDefaults(), proxyURLs: make(map[string]string)}
 	if err := c.start(ctx); err != nil {
 		for _, n := range c.nodes {
@@ -43,6 +44,7 @@ func Start(ctx context.Context, config Config) (*Cluster, error) {
 		}
 		return nil, errors.Join(err, c.Close(context.WithoutCancel(ctx)))
 	}
+
 	return c, nil
 }
 
@@ -53,13 +55,16 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.startNetwork(ctx); err != nil {
 		return err
 	}
+
 	c.config.Progress("migrating the database")
 	if err := c.migrate(ctx); err != nil {
 		return fmt.Errorf("migrating the database: %w", err)
 	}
+
 	if err := c.createNodes(ctx); err != nil {
 		return err
 	}
+
 	c.config.Progress(fmt.Sprintf("starting %d nodes in %s", len(c.nodes), strings.Join(c.config.Regions, ", ")))
 	g, ctx := errgroup.WithContext(ctx)
 	for _, n := range c.nodes {
@@ -73,12 +78,14 @@ func (c *Cluster) preparePaths() (err error) {
 	if c.config.Binary, err = filepath.Abs(c.config.Binary); err != nil {
 		return err
 	}
+
 	dir := c.config.Dir
 	if dir == "" {
 		if dir, err = os.MkdirTemp("", "likewise-cluster-"); err != nil {
 			return err
 		}
 	}
+
 	if c.dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -90,11 +97,13 @@ func (c *Cluster) startNetwork(ctx context.Context) (err error) {
 	if c.config.HostOf != nil {
 		return nil
 	}
+
 	for _, region := range c.config.Regions {
 		if c.proxyURLs[region], err = c.network.Listen(ctx, region); err != nil {
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the network runs until Close
 	var g errgroup.Group
 	g.Go(func() error { return c.network.Run(ctx) })
@@ -109,6 +118,7 @@ func (c *Cluster) startNetwork(ctx context.Context) (err error) {
 func (c *Cluster) migrate(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.config.StartTimeout, errStartTimeout)
 	defer cancel()
+
 	return process.Run(ctx, process.Spec{
 		Path: c.config.Binary,
 		Args: []string{"migrate", "--regions", strings.Join(c.config.Regions, ",")},
@@ -135,6 +145,7 @@ func (c *Cluster) Close(ctx context.Context) error {
 		wg.Go(func() { errs[i] = n.Terminate(ctx) })
 	}
 	wg.Wait()
+
 	if c.stopNetwork != nil {
 		errs = append(errs, c.stopNetwork())
 	}

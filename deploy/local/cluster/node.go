@@ -76,10 +76,12 @@ func (n *Node) Restart(ctx context.Context) error { return n.RestartWithEnv(ctx)
 func (n *Node) RestartWithEnv(ctx context.Context, env ...string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	n.spec.Env = append(n.spec.Env, env...)
 	if err := n.terminate(ctx); err != nil {
 		return err
 	}
+
 	if err := n.start(ctx); err != nil {
 		return fmt.Errorf("starting node %s: %w\n%s", n.name, err, n.LogTail())
 	}
@@ -108,11 +110,13 @@ func (n *Node) start(ctx context.Context) (err error) {
 		return err
 	}
 	defer spec.Output.Close()
+
 	child, err := process.Start(spec)
 	if err != nil {
 		return err
 	}
 	n.child.Store(child)
+
 	ctx, cancel := context.WithTimeoutCause(ctx, n.startTimeout, errStartTimeout)
 	defer cancel()
 	if err = child.AwaitReady(ctx, func() error { return n.checkHealth(ctx) }); err != nil {
@@ -126,11 +130,13 @@ func (n *Node) checkHealth(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := n.healthClient.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("/healthz answered %s", resp.Status)
 	}

@@ -40,12 +40,14 @@ func (c *Cluster) createNodes(ctx context.Context) error {
 			c.nodes = append(c.nodes, n)
 		}
 	}
+
 	authority, err := certs.NewAuthority()
 	if err != nil {
 		return err
 	}
 	gossipKey := make([]byte, 32)
 	_, _ = rand.Read(gossipKey) // never fails
+
 	for _, n := range c.nodes {
 		if len(c.nodes) > 1 {
 			files, err := authority.Write(filepath.Join(c.dir, "certs"), n.name)
@@ -56,6 +58,7 @@ func (c *Cluster) createNodes(ctx context.Context) error {
 			n.spec.Args = append(n.spec.Args, c.peerArgs(n, files)...)
 			n.spec.Env = append(n.spec.Env, "LIKEWISE_GOSSIP_KEY="+base64.StdEncoding.EncodeToString(gossipKey))
 		}
+
 		// Config.Args and Config.EnvOf come last, so that they override the arguments and variables that were set
 		// above.
 		n.spec.Args = append(n.spec.Args, c.config.Args...)
@@ -79,6 +82,7 @@ func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, erro
 	if err := c.assignAddrs(ctx, n, host); err != nil {
 		return nil, err
 	}
+
 	n.spec = process.Spec{
 		Path:   cmp.Or(callOptional(c.config.BinaryOf, name), c.config.Binary),
 		Args:   []string{"serve", "--region", region, "--name", name, "--listen", n.apiAddr, "--ops-listen", n.opsAddr},
@@ -94,6 +98,7 @@ func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, erro
 			n.spec.Env = append(n.spec.Env, "LIKEWISE_DEV_SECRET_PUBLIC=true")
 		}
 	}
+
 	return n, nil
 }
 
@@ -101,10 +106,13 @@ func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, erro
 func (c *Cluster) assignAddrs(ctx context.Context, n *Node, host Host) error {
 	if c.config.HostOf != nil {
 		addr := func(port int) string { return net.JoinHostPort(host.Addr.String(), strconv.Itoa(port)) }
-		n.apiAddr, n.opsAddr = addr(defaultAPIPort), addr(defaultOpsPort)
-		n.peerAddr, n.gossipAddr = addr(defaultPeerPort), addr(defaultGossipPort)
+		n.apiAddr = addr(defaultAPIPort)
+		n.opsAddr = addr(defaultOpsPort)
+		n.peerAddr = addr(defaultPeerPort)
+		n.gossipAddr = addr(defaultGossipPort)
 		return nil
 	}
+
 	var errs [4]error
 	n.apiAddr, errs[0] = c.clientAddr(ctx, len(c.nodes))
 	n.opsAddr, errs[1] = c.clientAddr(ctx, len(c.nodes)+defaultOpsPort-defaultAPIPort)
@@ -133,6 +141,7 @@ func (c *Cluster) peerArgs(n *Node, files certs.Files) []string {
 			seeds = append(seeds, other.gossipAddr)
 		}
 	}
+
 	args := []string{
 		"--join", strings.Join(seeds, ","),
 		"--gossip-listen", n.gossipAddr, "--gossip-advertise", n.gossipAddr,
@@ -153,6 +162,7 @@ func (c *Cluster) environment(databaseURL string) []string {
 	if c.config.JWTSecret != "" {
 		env = append(env, "LIKEWISE_JWT_SECRET="+c.config.JWTSecret)
 	}
+
 	if !c.config.DefaultLimits {
 		for _, limit := range []string{"REACTIONS", "CALLS", "CACHE_MISSES", "WAITING_WRITES"} {
 			env = append(env, "LIKEWISE_LIMIT_"+limit+"=100000000")

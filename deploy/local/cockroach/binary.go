@@ -39,8 +39,10 @@ func findBinary(ctx context.Context, given string) (path, version string, err er
 	if err != nil {
 		return "", "", &MissingError{Path: given, Cause: err}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, path, "version")
 	cmd.WaitDelay = time.Second
 	output, err := cmd.CombinedOutput()
@@ -48,6 +50,7 @@ func findBinary(ctx context.Context, given string) (path, version string, err er
 	if err != nil {
 		return "", "", &MissingError{Path: path, Cause: fmt.Errorf("%w: %s", err, firstLine)}
 	}
+
 	_, afterLabel, _ := strings.Cut(string(output), "Build Tag:")
 	if _, err := fmt.Sscan(afterLabel, &version); err != nil {
 		return "", "", &MissingError{Path: path, Cause: fmt.Errorf(`its command "version" prints no build tag: %s`, firstLine)}

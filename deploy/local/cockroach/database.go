@@ -41,6 +41,7 @@ func (s *Server) DropDatabase(ctx context.Context, name string) error {
 func (s *Server) Exec(ctx context.Context, database, sql string) error {
 	ctx, cancel := context.WithTimeout(ctx, ddlTimeout)
 	defer cancel()
+
 	return withConn(ctx, s.URL(database), func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, sql)
 		return err
@@ -53,6 +54,7 @@ func (s *Server) readVersion(ctx context.Context, at gateway) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	words := strings.Fields(full)
 	if len(words) < 3 || words[0] != "CockroachDB" {
 		return "", fmt.Errorf("the server is not CockroachDB: its version is %q", full)
@@ -70,6 +72,7 @@ func (s *Server) readGatewayRegion(ctx context.Context, at gateway) string {
 func (s *Server) queryValue(ctx context.Context, at gateway, sql string) (value string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+
 	err = withConn(ctx, s.urlAt(defaultDatabase, at), func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, sql).Scan(&value)
 	})
@@ -79,6 +82,7 @@ func (s *Server) queryValue(ctx context.Context, at gateway, sql string) (value 
 func (s *Server) readRegions(ctx context.Context) (regions []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+
 	err = withConn(ctx, s.URL(defaultDatabase), func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, "SELECT region FROM [SHOW REGIONS FROM CLUSTER]") // CollectRows returns the error
 		regions, err = pgx.CollectRows(rows, pgx.RowTo[string])
@@ -92,13 +96,16 @@ func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) er
 	if err != nil {
 		return fmt.Errorf("parsing the database URL: %w", err)
 	}
+
 	// The connection runs only one statement, so preparing the statement would waste a round trip.
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer closeConn(ctx, conn)
+
 	return use(conn)
 }
 

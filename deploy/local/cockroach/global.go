@@ -29,6 +29,7 @@ func (s *Server) startGlobal(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	// "cockroach demo" exits when its standard input ends. So its input is a pipe that stays open until
 	// [Server.Close].
 	var stdin *os.File
@@ -36,6 +37,7 @@ func (s *Server) startGlobal(ctx context.Context) (err error) {
 		return err
 	}
 	defer stdin.Close()
+
 	urlFile := filepath.Join(s.dir, "url")
 	s.options.Progress(fmt.Sprintf("starting %s demo, %d nodes in %s", s.version, globalNodes, strings.Join(s.options.Regions, ", ")))
 	err = s.startChild("demo", stdin,
@@ -44,12 +46,14 @@ func (s *Server) startGlobal(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if err := s.retry(ctx, "waiting for the demo's URL", func() error { return s.readURL(urlFile) }); err != nil {
 		return err
 	}
 	if err := s.awaitRegions(ctx); err != nil {
 		return err
 	}
+
 	s.findGateways(ctx)
 	return nil
 }
@@ -60,11 +64,14 @@ func (s *Server) readURL(path string) error {
 	if err != nil {
 		return err
 	}
+
 	u, err := url.Parse(strings.TrimSpace(string(text)))
 	if err != nil || u.Host == "" {
 		return errors.New("the demo's URL file holds no URL")
 	}
-	s.url, s.gateways = u, []gateway{{addr: u.Host}}
+
+	s.url = u
+	s.gateways = []gateway{{addr: u.Host}}
 	return nil
 }
 
@@ -81,6 +88,7 @@ func (s *Server) findGateways(ctx context.Context) {
 		wg.Go(func() { g.region = s.readGatewayRegion(ctx, *g) })
 	}
 	wg.Wait()
+
 	if found := slices.DeleteFunc(gateways, func(g gateway) bool { return g.region == "" }); len(found) > 0 {
 		s.gateways = found
 	}

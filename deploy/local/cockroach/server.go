@@ -51,6 +51,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("CockroachDB: %w", err)
 	}
+
 	s := &Server{options: o.withDefaults()}
 	if err := s.start(ctx); err != nil {
 		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
@@ -62,16 +63,21 @@ func (s *Server) start(ctx context.Context) error {
 	if s.options.URL != "" {
 		return s.connectExternal(ctx)
 	}
+
 	binary, version, err := findBinary(ctx, s.options.Binary)
 	if err != nil {
 		return err
 	}
-	s.binary, s.version = binary, "CockroachDB "+version
+	s.binary = binary
+	s.version = "CockroachDB " + version
+
 	if s.dir, err = os.MkdirTemp("", "likewise-cockroach-"); err != nil {
 		return fmt.Errorf("creating a temporary folder: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("the start timed out"))
 	defer cancel()
+
 	if s.options.Global {
 		return s.startGlobal(ctx)
 	}
@@ -83,13 +89,16 @@ func (s *Server) connectExternal(ctx context.Context) error {
 	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {
 		return errors.New("the database URL is not of the form postgres://user:password@host:port/database")
 	}
+
 	s.url = u
 	for addr := range strings.SplitSeq(u.Host, ",") {
 		s.gateways = append(s.gateways, gateway{addr: addr})
 	}
+
 	if s.version, err = s.readVersion(ctx, s.gateways[0]); err != nil {
 		return fmt.Errorf("using the database at %s: %w", u.Host, err)
 	}
+
 	for i, g := range s.gateways {
 		s.gateways[i].region = s.readGatewayRegion(ctx, g)
 	}
@@ -103,10 +112,12 @@ func (s *Server) startChild(name string, stdin *os.File, args ...string) error {
 		return fmt.Errorf("creating the log of %s: %w", name, err)
 	}
 	defer log.Close()
+
 	p, err := process.Start(process.Spec{Path: s.binary, Args: args, Env: s.environment(), Dir: s.dir, Input: stdin, Output: log})
 	if err != nil {
 		return err
 	}
+
 	s.children = append(s.children, child{Process: p, name: name, logFile: log.Name()})
 	return nil
 }
@@ -139,8 +150,10 @@ func (s *Server) urlAt(database string, gateways ...gateway) string {
 	for i, g := range gateways {
 		hosts[i] = g.addr
 	}
+
 	u := *s.url
-	u.Host, u.Path = strings.Join(hosts, ","), "/"+database
+	u.Host = strings.Join(hosts, ",")
+	u.Path = "/" + database
 	return u.String()
 }
 
@@ -166,6 +179,7 @@ func (s *Server) Close(ctx context.Context) error {
 		}
 		c.Kill() // a graceful stop would be slow: each node would wait for another node to take over its data
 	}
+
 	if s.demoStdin != nil {
 		_ = s.demoStdin.Close()
 	}

@@ -71,16 +71,19 @@ func CheckFree(ctx context.Context, host string, port int) error {
 	if err != nil {
 		return err
 	}
+
 	// Hold ForkLock while the socket is open, so that no new child process inherits the socket and keeps the port
 	// bound. Do not call net.Listen while holding the lock: on macOS, net.Listen also takes ForkLock and could
 	// deadlock.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
+
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return os.NewSyscallError("socket", err)
 	}
 	defer func() { _ = syscall.Close(fd) }()
+
 	_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) // ignores connections in TIME_WAIT, as servers do
 	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: ips[0].As4(), Port: port}); err != nil {
 		return fmt.Errorf("cannot listen on %s:%d: %w", host, port, err)

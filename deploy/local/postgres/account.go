@@ -24,12 +24,14 @@ func defaultAccount() (account, error) {
 	if os.Geteuid() != 0 {
 		return account{}, nil
 	}
+
 	for _, name := range []string{"postgres", "nobody"} {
 		if u, err := user.Lookup(name); err == nil {
 			return newAccount(u)
 		}
 	}
-	return account{}, errors.New(`PostgreSQL refuses to run as root, and there is no account "postgres" or "nobody": add one, or run as another user`)
+	return account{}, errors.New(`PostgreSQL refuses to run as root, and there is no account "postgres" or "nobody": ` +
+		"add one, or run as another user")
 }
 
 // accountOf returns the operating system account that runs PostgreSQL on an existing data folder. That is the caller's
@@ -39,6 +41,7 @@ func accountOf(folder fs.FileInfo) (account, error) {
 	if os.Geteuid() != 0 || uid == 0 {
 		return defaultAccount()
 	}
+
 	u, err := user.LookupId(strconv.FormatUint(uint64(uid), 10))
 	if err != nil {
 		return account{}, fmt.Errorf("looking up the owner of the data folder: %w", err)
@@ -84,11 +87,13 @@ func (a account) checkAccess(path string) error {
 	if a.credential == nil || path == filepath.Dir(path) {
 		return nil
 	}
+
 	dir := filepath.Dir(path)
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
 	}
+
 	searchBit := fs.FileMode(0o001)
 	if uid, gid := ownerOf(info); uid == a.credential.Uid {
 		searchBit = 0o100
@@ -98,6 +103,7 @@ func (a account) checkAccess(path string) error {
 	if info.Mode()&searchBit == 0 {
 		return fmt.Errorf("the server runs as %q, which cannot enter %s: choose another folder, or run chmod o+x %s", a.name, dir, dir)
 	}
+
 	return a.checkAccess(dir)
 }
 

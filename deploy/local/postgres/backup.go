@@ -23,21 +23,27 @@ func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	if err := target.create(); err != nil {
 		return err
 	}
+
 	// In the SQL below, "true" makes PostgreSQL begin the backup with an immediate checkpoint. In the second statement,
 	// "false" makes PostgreSQL finish the backup without waiting for WAL archiving.
-	start, stop := "SELECT pg_backup_start('likewise', true)", "SELECT labelfile FROM pg_backup_stop(false)"
+	start := "SELECT pg_backup_start('likewise', true)"
+	stop := "SELECT labelfile FROM pg_backup_stop(false)"
 	if s.programs.major < 15 {
-		start, stop = "SELECT pg_start_backup('likewise', true, false)", "SELECT labelfile FROM pg_stop_backup(false, false)"
+		start = "SELECT pg_start_backup('likewise', true, false)"
+		stop = "SELECT labelfile FROM pg_stop_backup(false, false)"
 	}
+
 	// The statements that start and stop the backup must run in the same session, because PostgreSQL aborts a backup
 	// when the session that started it ends.
 	return withConn(ctx, s.localURL.String(), func(conn *pgx.Conn) error {
 		if _, err := conn.Exec(ctx, start); err != nil {
 			return wrap(err, "starting the base backup")
 		}
+
 		if err := copyDataDir(ctx, s.data, target); err != nil {
 			return wrap(err, "copying the data folder")
 		}
+
 		var label string
 		if err := conn.QueryRow(ctx, stop).Scan(&label); err != nil {
 			return wrap(err, "finishing the base backup")
@@ -61,10 +67,12 @@ func copyDataDir(ctx context.Context, source, target dataDir) (err error) {
 		return err
 	}
 	defer c.from.Close()
+
 	if c.to, err = os.OpenRoot(target.path); err != nil {
 		return err
 	}
 	defer c.to.Close()
+
 	err = fs.WalkDir(c.from.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -83,6 +91,7 @@ func copyDataDir(ctx context.Context, source, target dataDir) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return c.copyControlFile(ctx) // last, as pg_basebackup does
 }
 
@@ -91,9 +100,11 @@ func (c copier) copyDir(name string) error {
 	if strings.HasPrefix(path.Base(name), "pgsql_tmp") {
 		return fs.SkipDir
 	}
+
 	if err := errors.Join(c.to.Mkdir(name, 0o700), c.owner.own(c.to.Chown, name)); err != nil {
 		return err
 	}
+
 	switch name {
 	case "pg_wal", "pg_replslot", "pg_dynshmem", "pg_notify", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans":
 		return fs.SkipDir
@@ -112,11 +123,13 @@ func (c copier) copyFile(name string) error {
 	if strings.HasPrefix(path.Base(name), "pg_internal.init") {
 		return nil
 	}
+
 	in, err := c.from.Open(name)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+
 	return c.write(name, in)
 }
 
@@ -132,6 +145,7 @@ func (c copier) copyControlFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return c.write(controlFile, bytes.NewReader(content))
 }
 
@@ -140,6 +154,7 @@ func (c copier) write(name string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = io.Copy(out, content)
 	return errors.Join(err, out.Close(), c.owner.own(c.to.Chown, name))
 }

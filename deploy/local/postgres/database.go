@@ -36,6 +36,7 @@ func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 	if hasCode(err, duplicateDatabase) || hasCode(err, uniqueViolation) {
 		return nil
 	}
+
 	if err == nil && !s.isExternal() && s.programs.major < 15 {
 		err = s.Exec(ctx, name, "REVOKE CREATE ON SCHEMA public FROM PUBLIC") // the default since version 15
 	}
@@ -76,15 +77,19 @@ func (s *Server) runClient(ctx context.Context, program, database string, input 
 	if s.isExternal() {
 		return nil, errExternal
 	}
+
 	address := *s.localURL
 	address.User = url.User(superuser) // without the password, because other users can read a command line
 	cmd := s.programs.command(ctx, s.data.owner, program, append(args, "--dbname="+withDatabase(address, database))...)
+
 	// Make sure that a deadlock between pg_restore and a Likewise node aborts the node's transaction, and not the
 	// restore. PostgreSQL aborts the session whose deadlock_timeout expires first, so give pg_restore a long
 	// deadlock_timeout.
 	cmd.Env = append(cmd.Env, "PGPASSWORD="+s.data.password, "PGOPTIONS=-c deadlock_timeout=30s")
 	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stderr = &stderr
+
 	output, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("running %s: %w\n%s", program, err, &stderr)
@@ -100,6 +105,7 @@ func (s *Server) exec(ctx context.Context, sql string) error {
 func execAt(ctx context.Context, address, sql string) error {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
+
 	return withConn(ctx, address, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, sql)
 		return err
@@ -118,12 +124,19 @@ func queryValue[T any](ctx context.Context, address, sql string) (value T, err e
 func readVersion(ctx context.Context, address string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+
 	full, err := queryValue[string](ctx, address, "SELECT version()")
-	words, keep := strings.Fields(full), 2
+	if err != nil {
+		return "", err
+	}
+
+	words := strings.Fields(full)
+	keep := 2
 	if strings.HasPrefix(full, "CockroachDB") {
 		keep = 3
 	}
-	return strings.Join(words[:min(keep, len(words))], " "), err
+	return strings.Join(words[:min(keep, len(words))], " "), nil
+
 }
 
 func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) error {
@@ -138,6 +151,7 @@ func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) er
 		defer cancel()
 		_ = conn.Close(ctx)
 	}()
+
 	return use(conn)
 }
 

@@ -42,6 +42,7 @@ func openDataDir(path string) (d dataDir, err error) {
 		d.owner, err = defaultAccount()
 		return d, err
 	}
+
 	version, err := os.ReadFile(filepath.Join(path, "PG_VERSION"))
 	if err == nil {
 		d.major, err = strconv.Atoi(strings.TrimSpace(string(version)))
@@ -49,11 +50,14 @@ func openDataDir(path string) (d dataDir, err error) {
 	if err != nil {
 		return d, fmt.Errorf("the data folder %s holds something other than a PostgreSQL cluster: name an empty one", path)
 	}
+
 	password, err := os.ReadFile(filepath.Join(path, passwordFile))
 	if err != nil {
-		return d, fmt.Errorf("the PostgreSQL cluster in %s is incomplete or was not made by likewise: name another folder, or give the URL of its server", path)
+		return d, fmt.Errorf("the PostgreSQL cluster in %s is incomplete or was not made by likewise: "+
+			"name another folder, or give the URL of its server", path)
 	}
 	d.password = strings.TrimSpace(string(password))
+
 	info, err := os.Stat(path)
 	if err == nil {
 		d.owner, err = accountOf(info)
@@ -66,17 +70,21 @@ func (d *dataDir) initialize(ctx context.Context, p programs, temp string, flags
 	if err := d.create(); err != nil {
 		return err
 	}
+
 	d.password = rand.Text()
 	pwfile := filepath.Join(temp, "password")
 	defer os.Remove(pwfile)
 	if err := d.owner.writeFile(pwfile, d.password); err != nil {
 		return err
 	}
-	flags = append(flags, "--pgdata="+d.path, "--username="+superuser, "--pwfile="+pwfile, "--auth=scram-sha-256", "--encoding=UTF8", "--locale=C")
+
+	flags = append(flags, "--pgdata="+d.path, "--username="+superuser, "--pwfile="+pwfile,
+		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C")
 	initdb := process.Spec{Path: p.path("initdb"), Args: flags, Env: environment(), User: d.owner.credential}
 	if err := process.Run(ctx, initdb, filepath.Join(temp, "initdb.log")); err != nil {
 		return fmt.Errorf("running initdb in %s: %w", d.path, err)
 	}
+
 	// Write the password file last. [openDataDir] takes that file as proof that the folder was fully initialized.
 	return d.appendFile(passwordFile, d.password+"\n")
 }
@@ -89,6 +97,7 @@ func (d *dataDir) create() error {
 	if err := d.owner.checkAccess(d.path); err != nil {
 		return err
 	}
+
 	if err := os.Chmod(d.path, 0o700); err != nil { //nolint:gosec // a folder needs its search bit
 		return err
 	}
@@ -112,10 +121,12 @@ func (d *dataDir) openAppend(name string) (*os.File, error) {
 		return nil, err
 	}
 	defer root.Close()
+
 	f, err := root.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := d.owner.own(root.Chown, name); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -13,6 +13,7 @@ func mountDisk(dir string, size int64) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+
 	err := syscall.Mount("likewise", dir, "tmpfs", syscall.MS_NOSUID|syscall.MS_NODEV, fmt.Sprintf("size=%d,mode=0711", size))
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("mounting a tmpfs: %w: run this as root, or in a mount namespace", err)
@@ -30,6 +31,7 @@ func fillDisk(path string) error {
 		return err
 	}
 	defer filler.Close()
+
 	for range 1000 {
 		var stat syscall.Statfs_t
 		if err := syscall.Statfs(path, &stat); err != nil || stat.Bavail == 0 {
@@ -39,6 +41,7 @@ func fillDisk(path string) error {
 		if err != nil {
 			return err
 		}
+
 		// Request only half of the free space. A request for all of it would fail, and allocate nothing, if PostgreSQL
 		// wrote to the disk in the meantime.
 		err = syscall.Fallocate(int(filler.Fd()), 0, info.Size(), int64(stat.Bavail)*stat.Bsize/2) //nolint:gosec // far below 2^63
@@ -46,5 +49,6 @@ func fillDisk(path string) error {
 			return os.NewSyscallError("fallocate", err)
 		}
 	}
+
 	return errors.New("the server frees space as fast as the filler file grows")
 }

@@ -30,8 +30,11 @@ func download(ctx context.Context, repository, cache string, progress func(strin
 	if err := probe(ctx, repository); err != nil {
 		return "", err
 	}
+
 	target := filepath.Join(cache, downloadPrefix+string(downloadVersion))
-	progress(fmt.Sprintf("downloading PostgreSQL %s (io.zonky.test.postgres:embedded-postgres-binaries) from %s into %s", downloadVersion, repository, target))
+	progress(fmt.Sprintf("downloading PostgreSQL %s (io.zonky.test.postgres:embedded-postgres-binaries) from %s into %s",
+		downloadVersion, repository, target))
+
 	if err := os.MkdirAll(cache, 0o755); err != nil { //nolint:gosec // the server's account must enter the folder
 		return "", err
 	}
@@ -43,6 +46,7 @@ func download(ctx context.Context, repository, cache string, progress func(strin
 
 	ctx, cancel := context.WithTimeoutCause(ctx, downloadTimeout, errors.New("the download timed out"))
 	defer cancel()
+
 	done := make(chan error, 1)
 	go func() { done <- unpack(repository, staging, target) }()
 	select {
@@ -59,6 +63,7 @@ func probe(ctx context.Context, repository string) error {
 	if err != nil {
 		return err
 	}
+
 	client := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
@@ -74,7 +79,8 @@ func probe(ctx context.Context, repository string) error {
 // possibly root. To get only the download, unpack passes a data path with a NUL byte. Go refuses to run a program with
 // a NUL byte in an argument, so the call fails right after the download.
 func unpack(repository, staging, target string) error {
-	unpacked, runtime := filepath.Join(staging, "programs"), filepath.Join(staging, "runtime")
+	unpacked := filepath.Join(staging, "programs")
+	runtime := filepath.Join(staging, "runtime")
 	startErr := embedded.NewDatabase(embedded.DefaultConfig().
 		Version(downloadVersion).
 		BinaryRepositoryURL(repository).
@@ -84,11 +90,13 @@ func unpack(repository, staging, target string) error {
 		DataPath("\x00").
 		Port(0).
 		Logger(io.Discard)).Start()
+
 	// startErr is never nil, because the data path is invalid on purpose. To learn whether the download worked, check
 	// for the folder runtime, which the library creates only after it has unpacked the whole archive.
 	if _, err := os.Stat(runtime); err != nil {
 		return startErr
 	}
+
 	if err := os.Rename(unpacked, target); !errors.Is(err, os.ErrExist) { // another process may have finished first
 		return err
 	}

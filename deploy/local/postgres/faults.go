@@ -19,9 +19,11 @@ import (
 func (s *Server) Crash(ctx context.Context) error {
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()
+
 	if s.isExternal() {
 		return errExternal
 	}
+
 	postmaster := s.child.Load()
 	defer postmaster.Kill()
 	if !postmaster.Running() || runtime.GOOS != "linux" { // killChildren needs /proc
@@ -39,9 +41,11 @@ func killChildren(ctx context.Context, postmaster *process.Process) error {
 	}
 	if errors.Is(err, os.ErrProcessDone) || errors.Is(err, process.ErrNotFound) {
 		return nil // the postmaster has just exited
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	children, err := process.ChildrenOf(postmaster.Pid())
 	if err != nil {
 		return err
@@ -49,6 +53,7 @@ func killChildren(ctx context.Context, postmaster *process.Process) error {
 	for _, child := range children {
 		_ = syscall.Kill(child, syscall.SIGKILL) // the child may have exited
 	}
+
 	return process.AwaitEnd(ctx, children...)
 }
 
@@ -64,21 +69,25 @@ const (
 func (s *Server) Restart(ctx context.Context) error {
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()
+
 	if s.isExternal() {
 		return errExternal
 	}
 	if s.isClosed() {
 		return errClosed
 	}
+
 	// Stop the old server. Ignore all errors except a shutdown timeout: the other errors only say how the old server
 	// exited, for example that a test killed it.
 	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		if _, err := s.run(ctx); attempt == restartAttempts || !errors.Is(err, process.ErrExited) {
 			return err
 		}
+
 		select {
 		case <-time.After(restartBackoff):
 		case <-ctx.Done():
@@ -102,8 +111,10 @@ func (s *Server) alterSystem(ctx context.Context, clause string) error {
 	if s.isExternal() {
 		return errExternal
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
+
 	// PostgreSQL reloads its configuration asynchronously. To wait for the reload, poll the time of the last reload
 	// until that time advances.
 	const loadTime = "SELECT pg_conf_load_time()"
@@ -111,11 +122,13 @@ func (s *Server) alterSystem(ctx context.Context, clause string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, sql := range []string{"ALTER SYSTEM " + clause, "SELECT pg_reload_conf()"} {
 		if err := s.exec(ctx, sql); err != nil {
 			return err
 		}
 	}
+
 	return process.Poll(ctx, func() (bool, error) {
 		loaded, err := queryValue[time.Time](ctx, s.localURL.String(), loadTime)
 		return loaded.After(before), err

@@ -18,12 +18,14 @@ func (d *dataDir) initializeFromCache(ctx context.Context, p programs, temp stri
 	if err != nil {
 		return err
 	}
+
 	key := sha256.Sum256(fmt.Append(nil, p.dir, program.Size(), program.ModTime().UnixNano()))
 	cached := filepath.Join(cacheDir(), fmt.Sprintf("initdb-%d-%x", p.major, key[:6]))
 	if password, err := os.ReadFile(filepath.Join(cached, passwordFile)); err == nil {
 		d.password = strings.TrimSpace(string(password))
 		return wrap(d.copyFrom(cached), "copying the cached folder %s, which is safe to delete", cached)
 	}
+
 	if err := d.initialize(ctx, p, temp, "--no-sync"); err != nil {
 		return err
 	}
@@ -39,6 +41,7 @@ func (d *dataDir) copyFrom(source string) error {
 	if err := os.CopyFS(d.path, os.DirFS(source)); err != nil {
 		return err
 	}
+
 	return filepath.WalkDir(d.path, func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, d.owner.own(os.Lchown, path))
 	})
@@ -47,14 +50,17 @@ func (d *dataDir) copyFrom(source string) error {
 // saveAs copies the data folder to target, which only the caller's account can read. The copy gets its
 // name when it is complete, so other processes never see a part of it.
 func (d *dataDir) saveAs(target string) error {
-	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil { //nolint:gosec // the server's account must reach downloaded programs there
+	//nolint:gosec // the server's account must reach downloaded programs there
+	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 		return err
 	}
+
 	staging, err := os.MkdirTemp(filepath.Dir(target), "staging-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(staging)
+
 	if err := os.CopyFS(staging, os.DirFS(d.path)); err != nil {
 		return err
 	}

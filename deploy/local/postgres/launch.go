@@ -28,8 +28,17 @@ func (s *Server) launch(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	user, port := url.UserPassword(superuser, s.data.password), strconv.Itoa(s.options.Port)
-	s.url = &url.URL{Scheme: "postgres", User: user, Host: net.JoinHostPort(s.options.Host, port), Path: "/postgres", RawQuery: "sslmode=disable"}
+
+	user := url.UserPassword(superuser, s.data.password)
+	port := strconv.Itoa(s.options.Port)
+	s.url = &url.URL{
+		Scheme:   "postgres",
+		User:     user,
+		Host:     net.JoinHostPort(s.options.Host, port),
+		Path:     "/postgres",
+		RawQuery: "sslmode=disable",
+	}
+
 	s.localURL = s.url
 	if s.options.Within != nil {
 		query := url.Values{"host": {s.socketDir()}, "port": {port}, "sslmode": {"disable"}}
@@ -38,9 +47,11 @@ func (s *Server) launch(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	if err := s.data.owner.writeFile(s.hbaFile(), s.hbaRules()); err != nil {
 		return err
 	}
+
 	s.version, err = s.run(ctx)
 	return err
 }
@@ -68,6 +79,7 @@ func (s *Server) run(ctx context.Context) (version string, err error) {
 		return "", fmt.Errorf("opening the server's log: %w", err)
 	}
 	defer log.Close()
+
 	child, err := process.Start(process.Spec{
 		Path:         s.programs.path("postgres"),
 		Args:         s.arguments(),
@@ -81,6 +93,7 @@ func (s *Server) run(ctx context.Context) (version string, err error) {
 		return "", err
 	}
 	s.child.Store(child)
+
 	ctx, cancel := context.WithTimeoutCause(ctx, s.options.StartTimeout, errStartTimeout)
 	defer cancel()
 	err = child.AwaitReady(ctx, func() (err error) {
@@ -91,6 +104,7 @@ func (s *Server) run(ctx context.Context) (version string, err error) {
 		_ = child.Stop(context.WithoutCancel(ctx), immediateShutdown, stopTimeout)
 		return "", fmt.Errorf("starting PostgreSQL in %s: %w\n%s", s.data.path, err, process.Tail(log.Name()))
 	}
+
 	return version, nil
 }
 
@@ -115,6 +129,7 @@ func (s *Server) arguments() []string {
 		"timezone":                "UTC",
 		"log_timezone":            "UTC",
 	}
+
 	if s.programs.major >= 13 {
 		settings["wal_keep_size"] = strconv.Itoa(keptWALMegabytes)
 	} else {
@@ -128,8 +143,10 @@ func (s *Server) arguments() []string {
 	if s.options.Within != nil {
 		settings["unix_socket_directories"] = s.socketDir()
 	}
+
 	maps.Copy(settings, s.options.Durability.settings())
 	maps.Copy(settings, s.options.Settings)
+
 	args := []string{"-D", s.data.path}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		args = append(args, "-c", name+"="+settings[name])

@@ -24,7 +24,8 @@ func (p programs) path(name string) string { return filepath.Join(p.dir, name) }
 // command returns a command that runs one of the programs as the given account.
 func (p programs) command(ctx context.Context, as account, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, p.path(name), args...)
-	cmd.Dir, cmd.Env = "/", environment()
+	cmd.Dir = "/"
+	cmd.Env = environment()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as.credential}
 	return cmd
 }
@@ -38,6 +39,7 @@ func obtainPrograms(ctx context.Context, o Options, data dataDir) (programs, err
 		}
 		return p, err
 	}
+
 	if p, ok := findPrograms(ctx, data.owner, searchPath(), data.major); ok {
 		return p, nil
 	}
@@ -47,6 +49,7 @@ func obtainPrograms(ctx context.Context, o Options, data dataDir) (programs, err
 	if data.major != 0 {
 		return programs{}, fmt.Errorf("the data folder was made by PostgreSQL %d: install that version, or name another folder", data.major)
 	}
+
 	dir, err := download(ctx, mavenCentral, cacheDir(), o.Progress)
 	if err != nil {
 		return programs{}, fmt.Errorf("PostgreSQL's server programs are missing, and their download failed (%w). %s", err, installAdvice())
@@ -72,12 +75,14 @@ func searchPath() (dirs []string) {
 		matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
 		dirs = append(dirs, matches...)
 	}
+
 	if initdb, err := exec.LookPath("initdb"); err == nil {
 		// If initdb is a symbolic link, the other programs are beside the link's target.
 		if target, err := filepath.EvalSymlinks(initdb); err == nil {
 			dirs = append(dirs, filepath.Dir(target))
 		}
 	}
+
 	return dirs
 }
 
@@ -100,7 +105,8 @@ func cacheDir() string {
 func findPrograms(ctx context.Context, as account, dirs []string, major int) (newest programs, ok bool) {
 	for _, dir := range dirs {
 		if p, err := inspect(ctx, as, dir); err == nil && p.major > newest.major && (major == 0 || p.major == major) {
-			newest, ok = p, true
+			newest = p
+			ok = true
 		}
 	}
 	return newest, ok
@@ -114,8 +120,10 @@ func inspect(ctx context.Context, as account, dir string) (p programs, err error
 	if err != nil {
 		return programs{}, fmt.Errorf("looking for initdb: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	out, err := p.command(ctx, as, "postgres", "--version").Output()
 	if err == nil {
 		_, err = fmt.Sscanf(string(out), "postgres (PostgreSQL) %d", &p.major)
@@ -123,6 +131,7 @@ func inspect(ctx context.Context, as account, dir string) (p programs, err error
 	if err != nil {
 		return programs{}, fmt.Errorf("reading the version of %s: %w", p.path("postgres"), err)
 	}
+
 	if p.major < oldestMajor {
 		return programs{}, fmt.Errorf("%s holds PostgreSQL %d, but Likewise needs version %d or newer", dir, p.major, oldestMajor)
 	}
@@ -135,6 +144,7 @@ func installAdvice() string {
 	if os.Geteuid() == 0 {
 		sudo = ""
 	}
+
 	for _, manager := range []struct{ name, command string }{
 		{"apt-get", sudo + "apt-get update && " + sudo + "apt-get install postgresql"},
 		{"dnf", sudo + "dnf install postgresql-server"},

@@ -48,11 +48,13 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
+
 	s := &Server{options: o.withDefaults()}
 	start := s.start
 	if o.URL != "" {
 		start = s.connectExternal
 	}
+
 	if err := start(ctx); err != nil {
 		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 	}
@@ -64,7 +66,9 @@ func (s *Server) connectExternal(ctx context.Context) error {
 	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {
 		return errors.New("the database URL is not of the form postgres://user:password@host:port/database")
 	}
-	s.url, s.localURL = u, u
+
+	s.url = u
+	s.localURL = u
 	if s.version, err = readVersion(ctx, s.options.URL); err != nil {
 		return fmt.Errorf("using the database at %s: %w", u.Host, err)
 	}
@@ -75,6 +79,7 @@ func (s *Server) start(ctx context.Context) (err error) {
 	if s.temp, err = newTempDir(ctx); err != nil {
 		return err
 	}
+
 	path, err := s.prepareDataPath()
 	if err != nil {
 		return err
@@ -82,14 +87,17 @@ func (s *Server) start(ctx context.Context) (err error) {
 	if s.data, err = openDataDir(path); err != nil {
 		return err
 	}
+
 	if s.programs, err = obtainPrograms(ctx, s.options, s.data); err != nil {
 		return err
 	}
+
 	if s.data.major == 0 {
 		if err := s.initialize(ctx); err != nil {
 			return err
 		}
 	}
+
 	if err := s.data.owner.checkAccess(s.data.path); err != nil {
 		return err
 	}
@@ -167,13 +175,16 @@ func (s *Server) Signal(sig os.Signal) error {
 // an error. A second call does nothing.
 func (s *Server) Close(ctx context.Context) error {
 	err := s.closeStandbys(ctx) // first, because a primary that shuts down waits for its standbys
+
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()
+
 	shutdown := fastShutdown
 	if s.options.DataDir == "" {
 		shutdown = immediateShutdown // temporary data needs no checkpoint
 	}
 	err = errors.Join(err, s.stop(ctx, shutdown))
+
 	if s.temp != nil {
 		err = errors.Join(err, s.temp.remove())
 	}

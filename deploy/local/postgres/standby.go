@@ -53,11 +53,16 @@ func (s *Server) Standby(ctx context.Context, o StandbyOptions) (*Standby, error
 // standbyOptions derives a standby's options from the options of its primary s.
 func (s *Server) standbyOptions(o StandbyOptions) Options {
 	options := s.options
-	options.DataDir, options.DiskSize = "", 0
-	options.Host, options.Port, options.Within, options.LogFile = o.Host, o.Port, o.Within, o.LogFile
+	options.DataDir = ""
+	options.DiskSize = 0
+	options.Host = o.Host
+	options.Port = o.Port
+	options.Within = o.Within
+	options.LogFile = o.LogFile
 	if options.Durability == Durable {
 		options.Durability = Volatile // a standby's data is temporary
 	}
+
 	options.Settings = map[string]string{
 		"hot_standby":                 "on",
 		"shared_buffers":              "64MB",
@@ -69,6 +74,7 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 	if s.programs.major >= 13 {
 		options.Settings["wal_receiver_create_temp_slot"] = "on" // retains WAL only while the standby is connected
 	}
+
 	maps.Copy(options.Settings, s.options.Settings)
 	maps.Copy(options.Settings, o.Settings)
 	return options.withDefaults()
@@ -78,6 +84,7 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 func (s *Server) addStandby(standby *Standby) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed {
 		return errClosed
 	}
@@ -89,14 +96,17 @@ func (s *Server) addStandby(standby *Standby) error {
 func (s *Server) closeStandbys(ctx context.Context) error {
 	s.mu.Lock()
 	standbys := s.standbys
-	s.closed, s.standbys = true, nil
+	s.closed = true
+	s.standbys = nil
 	s.mu.Unlock()
+
 	errs := make([]error, len(standbys))
 	var wg sync.WaitGroup
 	for i, standby := range standbys {
 		wg.Go(func() { errs[i] = standby.Close(ctx) })
 	}
 	wg.Wait()
+
 	return errors.Join(errs...)
 }
 
@@ -104,16 +114,20 @@ func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
 	if primary.isExternal() {
 		return errExternal
 	}
+
 	if sb.server.temp, err = newTempDir(ctx); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, primary.options.StartTimeout, errStartTimeout)
 	defer cancel()
+
 	data := primary.data
 	data.path = filepath.Join(sb.server.temp.path, "data")
 	if err := primary.baseBackup(ctx, data); err != nil {
 		return err
 	}
+
 	// primary_conninfo contains the password, so it goes into a file and not on the command line.
 	conninfo := fmt.Sprintf("host=%s port=%d user=%s password=%s application_name=%s sslmode=disable connect_timeout=5",
 		primary.options.Host, primary.options.Port, superuser, quoteValue(data.password), quoteValue(sb.name))
@@ -123,6 +137,7 @@ func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
 	if err != nil {
 		return err
 	}
+
 	sb.server.data = data
 	return sb.server.launch(ctx)
 }
@@ -152,10 +167,12 @@ func (sb *Standby) Runs() bool { return sb.server.Runs() }
 func (sb *Standby) PauseReplay(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
+
 	isPaused := "SELECT pg_get_wal_replay_pause_state() = 'paused'"
 	if sb.server.programs.major < 14 { // older versions report only that a pause was requested
 		isPaused = "SELECT pg_is_wal_replay_paused()"
 	}
+
 	err := sb.server.exec(ctx, "SELECT pg_wal_replay_pause()")
 	if err == nil {
 		err = process.Poll(ctx, func() (bool, error) { return queryValue[bool](ctx, sb.LocalURL("postgres"), isPaused) })
@@ -183,6 +200,7 @@ func (sb *Standby) Promote(ctx context.Context) (*Server, error) {
 	if err := sb.ResumeReplay(ctx); err != nil { // a promotion would wait forever for a paused replay
 		return nil, err
 	}
+
 	promoted, err := queryValue[bool](ctx, sb.LocalURL("postgres"), "SELECT pg_promote()")
 	if err == nil && !promoted {
 		err = errors.New("the promotion timed out")

@@ -29,11 +29,13 @@ func newTempDir(ctx context.Context) (*tempDir, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	parent, err := filepath.Abs(os.TempDir())
 	if err != nil || owner.checkAccess(filepath.Join(parent, tempPrefix)) != nil {
 		parent = "/tmp"
 	}
 	removeAbandoned(ctx, parent)
+
 	d := &tempDir{}
 	if d.path, err = os.MkdirTemp(parent, tempPrefix); err != nil {
 		return nil, fmt.Errorf("creating a temporary folder: %w", err)
@@ -41,6 +43,7 @@ func newTempDir(ctx context.Context) (*tempDir, error) {
 	if err := errors.Join(d.acquireLock(), os.Chmod(d.path, 0o711)); err != nil { //nolint:gosec // the server's account must enter the folder
 		return nil, errors.Join(fmt.Errorf("preparing the temporary folder: %w", err), d.remove())
 	}
+
 	return d, nil
 }
 
@@ -81,6 +84,7 @@ func removeAbandoned(ctx context.Context, parent string) {
 		if uid, _ := ownerOf(info); int(uid) != os.Geteuid() {
 			continue
 		}
+
 		d := &tempDir{path: path}
 		if d.lock, err = os.Open(d.lockFile()); err != nil {
 			continue
@@ -99,17 +103,20 @@ func stopOrphans(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	postmasters := slices.DeleteFunc(pids, func(pid int) bool { return !isPostmasterIn(dir, pid) })
 	for _, postmaster := range postmasters {
 		children, err := process.ChildrenOf(postmaster)
 		if err != nil {
 			return err
 		}
+
 		_ = syscall.Kill(postmaster, immediateShutdown) // each of these processes may have exited by now
 		for _, pid := range append(children, postmaster) {
 			_ = syscall.Kill(pid, syscall.SIGCONT)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	return process.AwaitEnd(ctx, postmasters...)

@@ -61,8 +61,10 @@ func Start(spec Spec) (*Process, error) {
 		cmd.Stdin = spec.Input
 	}
 	if spec.Output != nil {
-		cmd.Stdout, cmd.Stderr = spec.Output, spec.Output
+		cmd.Stdout = spec.Output
+		cmd.Stderr = spec.Output
 	}
+
 	p := &Process{done: make(chan struct{})}
 	started := make(chan error, 1)
 	go p.run(cmd, spec.Within, started)
@@ -81,12 +83,15 @@ func (p *Process) run(cmd *exec.Cmd, within func(func() error) error, started ch
 	if within == nil {
 		within = func(start func() error) error { return start() }
 	}
+
 	err := within(func() error {
 		if err := cmd.Start(); err != nil {
 			return err
 		}
+
 		p.os = cmd.Process
 		started <- nil
+
 		p.err = cmd.Wait()
 		close(p.done)
 		return nil
@@ -103,10 +108,12 @@ func Run(ctx context.Context, spec Spec, logFile string) (err error) {
 		return err
 	}
 	defer spec.Output.Close()
+
 	p, err := Start(spec)
 	if err != nil {
 		return err
 	}
+
 	select {
 	case <-p.done:
 		err = p.err
@@ -157,6 +164,7 @@ func (p *Process) AwaitReady(ctx context.Context, check func() error) error {
 		}
 		return last == nil, nil
 	})
+
 	if err != nil && ctx.Err() != nil {
 		return errors.Join(err, last)
 	}
@@ -189,12 +197,14 @@ func (p *Process) Stop(ctx context.Context, sig syscall.Signal, timeout time.Dur
 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	select {
 	case <-p.done:
 	case <-ctx.Done():
 		p.Kill()
 		return ErrKilled
 	}
+
 	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok {
 		if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() && status.Signal() == sig {
 			return nil
@@ -209,6 +219,7 @@ func Poll(ctx context.Context, condition func() (bool, error)) error {
 		if done, err := condition(); done || err != nil {
 			return err
 		}
+
 		select {
 		case <-time.After(interval):
 		case <-ctx.Done():

@@ -33,6 +33,7 @@ func StatusOf(pid int) (Status, error) {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 		err = ErrNotFound
 	}
+
 	status := Status{Pid: pid}
 	if err == nil {
 		// The format is "pid (name) state parent …". The name may itself contain parentheses.
@@ -51,6 +52,7 @@ func All() ([]int, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("listing processes: %w", err)
 	}
+
 	var pids []int
 	for _, entry := range entries {
 		if pid, err := strconv.Atoi(entry.Name()); err == nil {

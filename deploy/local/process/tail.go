@@ -17,6 +17,7 @@ func Tail(path string) string {
 		return fmt.Sprintf("(no log: %v)", err)
 	}
 	defer f.Close()
+
 	_, _ = f.Seek(-tailBytes, io.SeekEnd) // fails for a shorter file, which is then read from its start
 	text, err := io.ReadAll(io.LimitReader(f, tailBytes))
 	if err != nil {

@@ -67,6 +67,7 @@ func (n *Network) Forward(ctx context.Context, region, target string) (addr stri
 	if err != nil {
 		return "", fmt.Errorf("opening the proxy of region %q: %w", region, err)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.proxies = append(n.proxies, &proxy{network: n, region: region, target: target, listener: listener})
@@ -78,6 +79,7 @@ func (n *Network) Run(ctx context.Context) error {
 	n.mu.Lock()
 	proxies := n.proxies
 	n.mu.Unlock()
+
 	g, ctx := errgroup.WithContext(ctx)
 	for _, p := range proxies {
 		g.Go(func() error { return p.run(ctx) })
@@ -107,6 +109,7 @@ func (n *Network) lookUp(target string) (region string, ok bool) {
 func (n *Network) link(from, to string) *link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	key := [2]string{from, to}
 	if n.links[key] == nil {
 		n.links[key] = &link{delay: n.rtt(from, to) / 2}
@@ -148,9 +151,11 @@ func (l *link) awaitArrival(ctx context.Context, sent time.Time) error {
 		case <-ctx.Done():
 		}
 	}
+
 	l.mu.Lock()
 	healed := l.healed
 	l.mu.Unlock()
+
 	if healed != nil {
 		select {
 		case <-healed:

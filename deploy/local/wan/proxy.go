@@ -23,6 +23,7 @@ func (p *proxy) run(ctx context.Context) error {
 	var conns sync.WaitGroup
 	defer conns.Wait()
 	defer context.AfterFunc(ctx, func() { _ = p.listener.Close() })()
+
 	for {
 		conn, err := p.listener.Accept()
 		switch {
@@ -50,14 +51,18 @@ func (p *proxy) serve(ctx context.Context, client *net.TCPConn) {
 			respond(client, http.StatusBadRequest)
 			return
 		}
-		t.target, t.response = req.Host, client
+		t.target = req.Host
+		t.response = client
 	}
+
 	region, ok := p.network.lookUp(t.target)
 	if !ok {
 		respond(t.response, http.StatusForbidden)
 		return
 	}
-	t.outbound, t.inbound = p.network.link(p.region, region), p.network.link(region, p.region)
+
+	t.outbound = p.network.link(p.region, region)
+	t.inbound = p.network.link(region, p.region)
 	t.run(ctx)
 }
 

@@ -43,6 +43,7 @@ func (t *tunnel) run(ctx context.Context) {
 	toTarget := make(chan chunk, maxChunksInFlight)
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	// Start reading from the client before connecting to the target. Connecting blocks while the link between the
 	// regions is cut, and only a read can detect that the client has disconnected in the meantime.
 	wg.Go(func() {
@@ -50,6 +51,7 @@ func (t *tunnel) run(ctx context.Context) {
 			t.abort()
 		}
 	})
+
 	t.abortOnError(t.relay(ctx, toTarget))
 }
 
@@ -82,6 +84,7 @@ func (t *tunnel) connect(ctx context.Context) (*net.TCPConn, error) {
 	if err := t.outbound.awaitArrival(ctx, time.Now()); err != nil {
 		return nil, err
 	}
+
 	conn, dialErr := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", t.target)
 	if err := t.inbound.awaitArrival(ctx, time.Now()); err != nil {
 		if conn != nil {
@@ -93,6 +96,7 @@ func (t *tunnel) connect(ctx context.Context) (*net.TCPConn, error) {
 		respond(t.response, http.StatusBadGateway)
 		return nil, errors.Join(dialErr, t.client.Close()) // a reset could discard the response, so close cleanly first
 	}
+
 	t.connected.Store(true)
 	respond(t.response, http.StatusOK)
 	return conn.(*net.TCPConn), nil //nolint:forcetypeassert // the network is "tcp"
@@ -109,6 +113,7 @@ func enqueue(ctx context.Context, src io.Reader, queue chan<- chunk) error {
 		} else if !errors.Is(err, io.EOF) {
 			return err
 		}
+
 		select {
 		case queue <- next:
 		case <-ctx.Done():
@@ -130,9 +135,11 @@ func deliver(ctx context.Context, l *link, queue <-chan chunk, dst *net.TCPConn)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		if err := l.awaitArrival(ctx, next.sent); err != nil {
 			return err
 		}
+
 		if next.data == nil {
 			return dst.CloseWrite()
 		}

@@ -35,6 +35,7 @@ func (w *Workload) toggleVideos(ctx context.Context) {
 			w.toggled.Add(1)
 			change = StateChange{Video: w.toggledVideo()}
 		}
+
 		storage.Sleep(ctx, toggleInterval)
 	}
 }
@@ -45,12 +46,16 @@ func (w *Workload) setVideoState(ctx context.Context, r *region, change StateCha
 	if change.Active {
 		req.State = likewisev1.VideoState_ACTIVE
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, toggleTimeout)
 	defer cancel()
 	ctx, outcomeOf := traceWrite(verify.WithToken(ctx, w.cfg.Mix.AdminToken))
+
 	change.Call = w.history.Now()
 	_, err := r.admins[int(r.turn.Add(1))%len(r.admins)].SetVideoState(ctx, req)
-	change.Return, change.Outcome = w.history.Now(), outcomeOf(err)
+	change.Return = w.history.Now()
+	change.Outcome = outcomeOf(err)
+
 	w.history.addStateChange(change)
 	return change.Outcome
 }

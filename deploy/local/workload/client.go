@@ -46,20 +46,26 @@ func (c *client) execute(ctx context.Context, s step) error {
 	if s.countRead != nil {
 		return c.readCounts(ctx, s.countRead)
 	}
-	ops, writes := make([]Op, len(s.requests)), make([]*AckedWrite, len(s.requests))
+
+	ops := make([]Op, len(s.requests))
+	writes := make([]*AckedWrite, len(s.requests))
 	var g errgroup.Group
 	for i, req := range s.requests {
 		g.Go(func() error {
 			op, reply, err := c.sendWithRetries(ctx, req)
-			if err == nil {
-				ops[i], writes[i] = op, c.record(op, reply)
+			if err != nil {
+				return err
 			}
-			return err
+
+			ops[i] = op
+			writes[i] = c.record(op, reply)
+			return nil
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	c.generator.observe(s, ops, writes)
 	return nil
 }
@@ -72,20 +78,30 @@ func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply
 	if err != nil {
 		return op, nil, err
 	}
-	r, op := c.regions[req.region], req.Op
-	op.Client, op.Region, op.Call = c.id, r.name, c.history.Now()
-	timeout, unknown := cmp.Or(req.firstTimeout, c.cfg.AttemptTimeout), false
+
+	r := c.regions[req.region]
+	op = req.Op
+	op.Client = c.id
+	op.Region = r.name
+	op.Call = c.history.Now()
+
+	timeout := cmp.Or(req.firstTimeout, c.cfg.AttemptTimeout)
+	unknown := false
 	for first := int(r.turn.Add(1)); op.Attempts < c.cfg.MaxAttempts; timeout = c.cfg.AttemptTimeout {
 		if op.Kind == Set && c.cfg.BeforeSet != nil {
 			if err := c.cfg.BeforeSet(ctx, op.Key.Video, req.believed, op.Desired); err != nil {
 				return op, nil, err
 			}
 		}
+
 		n := r.nodes[(first+op.Attempts)%len(r.nodes)]
-		op.Node, op.Attempts = n.name, op.Attempts+1
+		op.Node = n.name
+		op.Attempts++
+
 		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
 		reply = attempt(verify.WithToken(attemptCtx, token), n, &op)
 		cancel()
+
 		unknown = unknown || op.Outcome == Unknown
 		// Without an idempotency key, a retry after an unknown outcome could apply the Set twice.
 		if !retryable(op.Err) || unknown && op.IdempotencyKey == "" {
@@ -93,8 +109,11 @@ func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply
 		}
 		storage.Sleep(ctx, backoff(op, len(r.nodes)))
 	}
+
 	if unknown && op.Outcome != OK {
-		op.Outcome, op.Result = Unknown, Result{} // an earlier attempt may still take effect, even though the last attempt did not
+		// An earlier attempt may still take effect, even though the last attempt did not.
+		op.Outcome = Unknown
+		op.Result = Result{}
 	}
 	op.Return = c.history.Now()
 	return op, reply, nil
@@ -106,6 +125,7 @@ func backoff(op Op, nodes int) time.Duration {
 	if !delay.IsValid() {
 		return defaultBackoff
 	}
+
 	// If the region has a node that this Set has not tried yet, shorten the requested delay: that node may accept the
 	// Set at once. Do not shorten the delay after an overload error, because quick retries would overload the other
 	// nodes too.
@@ -122,6 +142,7 @@ func (c *client) record(op Op, reply *likewisev1.SetReactionResponse) *AckedWrit
 	if op.Kind != Set || op.Outcome != OK {
 		return nil
 	}
+
 	c.meter.record(setLatency, op.Return-op.Call)
 	write := &AckedWrite{Key: op.Key, Reaction: op.Result.Reaction, Call: op.Call, Return: op.Return, Token: reply.GetConsistencyToken()}
 	if c.cfg.Mix.RecordCountReads && reply.GetCounts() != nil {
@@ -131,5 +152,6 @@ func (c *client) record(op Op, reply *likewisev1.SetReactionResponse) *AckedWrit
 		}
 		c.history.addCountReads(c.withCounts(read, op.Key.Video, reply.GetCounts()))
 	}
+
 	return write
 }

@@ -18,18 +18,30 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 	if err != nil {
 		return err
 	}
+
 	r := c.regions[req.region]
 	first := int(r.turn.Add(1))
 	for i := range c.cfg.MaxAttempts {
 		n := r.nodes[(first+i)%len(r.nodes)]
-		read := CountRead{Client: c.id, Region: r.name, Node: n.name, Call: c.history.Now(), MaxStaleness: req.maxStaleness, TokenOf: req.tokenOf}
+		read := CountRead{
+			Client:       c.id,
+			Region:       r.name,
+			Node:         n.name,
+			Call:         c.history.Now(),
+			MaxStaleness: req.maxStaleness,
+			TokenOf:      req.tokenOf,
+		}
+
 		attemptCtx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
 		counts, err := getCounts(verify.WithToken(attemptCtx, token), n, req)
 		cancel()
-		read.Return, read.Err = c.history.Now(), err
+		read.Return = c.history.Now()
+		read.Err = err
+
 		// Do not retry a read that a node has validly refused. A node is allowed to refuse some reads, such as a read
 		// that demands fresher counts than the node has; see [CountRead.MustSucceed].
 		read.Retried = retryable(err) && i+1 < c.cfg.MaxAttempts && (read.MustSucceed() || !connect.IsWireError(err))
+
 		if err == nil {
 			c.meter.record(countReadLatency, read.Return-read.Call)
 		}
@@ -38,6 +50,7 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 				c.history.addCountReads(c.withCounts(read, video, counts[video]))
 			}
 		}
+
 		if !read.Retried {
 			break
 		}
@@ -55,16 +68,19 @@ func getCounts(ctx context.Context, n node, req *countRequest) (map[storage.Vide
 	if req.tokenOf != nil {
 		batch.ConsistencyToken = req.tokenOf.Token
 	}
+
 	if len(req.videos) == 1 {
 		reply, err := n.GetCounts(ctx, &likewisev1.GetCountsRequest{
 			VideoId: string(req.videos[0]), MaxStaleness: batch.GetMaxStaleness(), ConsistencyToken: batch.GetConsistencyToken(),
 		})
 		return map[storage.VideoID]*likewisev1.Counts{req.videos[0]: reply.GetCounts()}, err
 	}
+
 	for _, video := range req.videos {
 		batch.VideoIds = append(batch.VideoIds, string(video))
 	}
 	reply, err := n.BatchGetCounts(ctx, batch)
+
 	counts := make(map[storage.VideoID]*likewisev1.Counts, len(req.videos))
 	for _, item := range reply.GetOutcomes() {
 		counts[storage.VideoID(item.GetVideoId())] = item.GetCounts()
@@ -80,7 +96,9 @@ func (c *client) withCounts(read CountRead, video storage.VideoID, counts *likew
 		read.Outcome = Failed
 		return read
 	}
+
 	read.Shown = storage.Tally{Likes: counts.GetLikes(), Dislikes: counts.GetDislikes()}
-	read.AsOf, read.Source = counts.GetAsOf().AsTime().Sub(c.history.Began()), counts.GetSource()
+	read.AsOf = counts.GetAsOf().AsTime().Sub(c.history.Began())
+	read.Source = counts.GetSource()
 	return read
 }

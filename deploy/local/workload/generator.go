@@ -68,28 +68,38 @@ type generator struct {
 func newGenerator(cfg Config, client int, toggledVideo func() storage.VideoID) *generator {
 	rng := rand.New(rand.NewPCG(cfg.Seed, uint64(client))) //nolint:gosec // the workload must be repeatable
 	return &generator{
-		cfg: cfg, client: client, home: client % len(cfg.Regions), toggledVideo: toggledVideo, lastResult: map[Key]Result{},
-		rng: rng, zipf: rand.NewZipf(rng, zipfSkew, 1, uint64(cfg.Videos-1)), //nolint:gosec // Videos is positive
+		cfg:          cfg,
+		client:       client,
+		home:         client % len(cfg.Regions),
+		toggledVideo: toggledVideo,
+		lastResult:   map[Key]Result{},
+		rng:          rng,
+		zipf:         rand.NewZipf(rng, zipfSkew, 1, uint64(cfg.Videos-1)), //nolint:gosec // Videos is positive
 	}
 }
 
 // next returns the client's next step.
 func (g *generator) next() step {
-	mix, roll := g.cfg.Mix, g.rng.Float64()
-	within := func(share float64) bool {
-		roll -= share
-		return roll < 0 && roll >= -share
-	}
-	switch {
-	case within(mix.ContendedShare) && mix.ContendedKeys > 0:
+	// Each kind of step has one interval of [0, 1). These variables are the intervals' upper bounds.
+	mix := g.cfg.Mix
+	contended := mix.ContendedShare
+	replay := contended + mix.ReplayShare
+	likeOnly := replay + mix.LikeOnlyShare
+	countRead := likeOnly + mix.CountReadShare
+	toggled := countRead + mix.ToggledShare
+
+	switch roll := g.rng.Float64(); {
+	case roll < contended && mix.ContendedKeys > 0:
 		return g.contendedStep()
-	case within(mix.ReplayShare) && len(g.replayable) > 0:
+	case roll >= contended && roll < replay && len(g.replayable) > 0:
 		return g.replayStep()
-	case within(mix.LikeOnlyShare):
+	case roll < replay: // the chosen step has no key to use
+		return g.ordinaryStep()
+	case roll < likeOnly:
 		return g.likeOnlyStep()
-	case within(mix.CountReadShare):
+	case roll < countRead:
 		return g.countReadStep(g.anyVideo())
-	case within(mix.ToggledShare):
+	case roll < toggled:
 		return g.toggledStep()
 	default:
 		return g.ordinaryStep()
@@ -104,6 +114,7 @@ func (g *generator) ordinaryStep() step {
 	if g.chance(0.7) { // the other Sets simulate old apps, which send no idempotency key
 		set.IdempotencyKey = g.newIdempotencyKey()
 	}
+
 	var requests []request
 	switch percent := g.rng.IntN(100); {
 	case percent < 10:
@@ -114,10 +125,12 @@ func (g *generator) ordinaryStep() step {
 		requests = slices.Repeat([]request{set}, 2+g.rng.IntN(2))
 	case percent < 25: // one user writes from two regions at once
 		remote := g.set(key, g.nextReaction(storage.None))
-		set.IdempotencyKey, remote.region = "", g.otherRegion()
+		set.IdempotencyKey = ""
+		remote.region = g.otherRegion()
 		requests = []request{set, remote}
 	case percent < 27: // the first attempt times out early, and the client retries
-		set.IdempotencyKey, set.firstTimeout = g.newIdempotencyKey(), time.Duration(1+g.rng.IntN(20))*time.Millisecond
+		set.IdempotencyKey = g.newIdempotencyKey()
+		set.firstTimeout = time.Duration(1+g.rng.IntN(20)) * time.Millisecond
 		requests = []request{set}
 	default:
 		if g.chance(g.cfg.Mix.ConditionalShare) {
@@ -125,6 +138,7 @@ func (g *generator) ordinaryStep() step {
 		}
 		requests = []request{set}
 	}
+
 	g.keepForReplay(set)
 	return step{requests: requests, ordinary: true}
 }
@@ -153,7 +167,8 @@ func (g *generator) nextReaction(current storage.Reaction) storage.Reaction {
 // expectedVersion picks the expected version for a conditional Set. It usually returns the key's version that the
 // client saw last. Sometimes it returns an older version or 0, to provoke a version mismatch.
 func (g *generator) expectedVersion(key Key) int64 {
-	switch version, percent := g.lastResult[key].Version, g.rng.IntN(100); {
+	version := g.lastResult[key].Version
+	switch percent := g.rng.IntN(100); {
 	case percent < 10:
 		return 0
 	case percent < 30:
@@ -175,9 +190,11 @@ func (g *generator) observe(s step, ops []Op, writes []*AckedWrite) {
 			g.ackedWrites = addToSample(g.rng, g.ackedWrites, writes[i], maxAckedWrites)
 		}
 	}
+
 	if newest == nil {
 		return
 	}
+
 	if _, used := g.lastResult[newest.Key]; !used && s.ordinary {
 		g.usedKeys = addToSample(g.rng, g.usedKeys, newest.Key, maxUsedKeys)
 	}

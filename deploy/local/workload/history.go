@@ -95,6 +95,7 @@ func Summarize(ops []Op) Summary {
 		key     Key
 		version int64
 	}
+
 	var s Summary
 	changes := map[change]bool{}
 	for _, op := range ops {
@@ -111,6 +112,8 @@ func Summarize(ops []Op) Summary {
 			s.Failed++
 		}
 	}
-	s.Changed, s.Unchanged = len(changes), s.Acknowledged-len(changes)
+
+	s.Changed = len(changes)
+	s.Unchanged = s.Acknowledged - len(changes)
 	return s
 }

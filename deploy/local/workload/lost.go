@@ -15,13 +15,15 @@ import (
 // an unknown outcome, such as a timeout, may have taken effect without an acknowledgement. So Lost also accepts a
 // higher final version if such Sets can explain it.
 func Lost(ops, final []Op) []string {
-	opsOf, finalOf := map[Key][]Op{}, map[Key]Result{}
+	opsOf := map[Key][]Op{}
+	finalOf := map[Key]Result{}
 	for _, op := range ops {
 		opsOf[op.Key] = append(opsOf[op.Key], op)
 	}
 	for _, get := range final {
 		finalOf[get.Key] = get.Result
 	}
+
 	var lost []string
 	for _, key := range Keys(ops) {
 		problem := "the final read is missing"
@@ -54,6 +56,7 @@ func contradiction(ops []Op, final Result) string {
 			}
 		}
 	}
+
 	// The final version may exceed the highest acknowledged version, because Sets with an unknown outcome may have
 	// taken effect. Each such Set adds at most 1 to the version. If the highest acknowledged version is 0, there is no
 	// such limit, because a reaction's first version can be any positive number.

@@ -18,17 +18,21 @@ const (
 func (g *generator) contendedStep() step {
 	n := g.rng.IntN(g.cfg.Mix.ContendedKeys)
 	key := Key{g.video("contended-%d", n), storage.UserID(fmt.Sprintf("user%s-contended-%d", g.cfg.RunID, n))}
-	set, copies := g.set(key, g.anyReaction()), 1
+	set := g.set(key, g.anyReaction())
+	copies := 1
+
 	switch percent := g.rng.IntN(100); {
 	case percent < 25:
 		return g.get(key)
 	case percent < 35:
-		set.IdempotencyKey, copies = g.newIdempotencyKey(), 2
+		set.IdempotencyKey = g.newIdempotencyKey()
+		copies = 2
 	case percent < 50:
 		set.IdempotencyKey = g.newIdempotencyKey()
 	case percent < 65:
 		set.Expected = new(g.lastResult[key].Version)
 	}
+
 	g.keepForReplay(set)
 	return step{requests: slices.Repeat([]request{set}, copies)}
 }
@@ -43,7 +47,10 @@ func (g *generator) keepForReplay(set request) {
 // another region. A quarter get a different argument, to test that the service rejects a reused idempotency key.
 func (g *generator) replayStep() step {
 	set := pick(g.rng, g.replayable...)
-	set.region, set.believed, set.firstTimeout = pick(g.rng, g.home, g.otherRegion()), g.lastResult[set.Key].Reaction, 0
+	set.region = pick(g.rng, g.home, g.otherRegion())
+	set.believed = g.lastResult[set.Key].Reaction
+	set.firstTimeout = 0
+
 	switch roll := g.rng.IntN(8); {
 	case roll == 0:
 		set.Desired = opposite(set.Desired)
@@ -52,6 +59,7 @@ func (g *generator) replayStep() step {
 	case roll == 1:
 		set.Expected = new(*set.Expected + 1)
 	}
+
 	return step{requests: []request{set}}
 }
 
@@ -61,6 +69,7 @@ func (g *generator) likeOnlyStep() step {
 	if g.chance(0.5) {
 		return g.countReadStep(g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos)))
 	}
+
 	user := storage.UserID(fmt.Sprintf("fan%s-%d-%d", g.cfg.RunID, g.client, g.likeOnlyWrites/likeOnlyVideos))
 	set := g.set(Key{g.likeOnlyVideo(g.likeOnlyWrites % likeOnlyVideos), user}, storage.Like)
 	g.likeOnlyWrites++
@@ -75,6 +84,7 @@ func (g *generator) likeOnlyStep() step {
 func (g *generator) toggledStep() step {
 	key := Key{g.toggledVideo(), g.anyUser()}
 	set := g.set(key, g.anyReaction())
+
 	switch percent := g.rng.IntN(100); {
 	case percent < 30:
 		return g.plainCountRead(key)
@@ -83,6 +93,7 @@ func (g *generator) toggledStep() step {
 	case percent < 70:
 		set.IdempotencyKey = g.newIdempotencyKey()
 	}
+
 	g.keepForReplay(set)
 	return step{requests: []request{set}}
 }
@@ -95,9 +106,11 @@ func (g *generator) countReadStep(video storage.VideoID) step {
 	case g.chance(g.cfg.Mix.MaxStalenessShare):
 		req.maxStaleness = pick(g.rng, 100*time.Millisecond, 500*time.Millisecond, time.Second, 3*time.Second)
 	case len(g.ackedWrites) > 0 && g.chance(g.cfg.Mix.TokenShare):
-		req.tokenOf, req.region = pick(g.rng, g.ackedWrites...), pick(g.rng, g.home, g.otherRegion(), g.otherRegion())
+		req.tokenOf = pick(g.rng, g.ackedWrites...)
+		req.region = pick(g.rng, g.home, g.otherRegion(), g.otherRegion())
 		video = req.tokenOf.Key.Video
 	}
+
 	req.videos = []storage.VideoID{video}
 	if g.chance(g.cfg.Mix.BatchShare) {
 		req.videos = g.batchOf(video)
@@ -108,7 +121,8 @@ func (g *generator) countReadStep(video storage.VideoID) step {
 // batchOf returns up to maxBatch distinct videos, beginning with first.
 // Most of the videos have consecutive numbers, like the videos on a web page.
 func (g *generator) batchOf(first storage.VideoID) []storage.VideoID {
-	videos, start := []storage.VideoID{first}, g.rng.IntN(g.cfg.Videos)
+	videos := []storage.VideoID{first}
+	start := g.rng.IntN(g.cfg.Videos)
 	for i := range g.rng.IntN(maxBatch) {
 		video := g.video("video-%04d", (start+i)%g.cfg.Videos)
 		if i%4 == 0 {

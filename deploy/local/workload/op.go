@@ -97,10 +97,12 @@ func (o Op) HasResult() bool { return o.Outcome == OK || o.Outcome == VersionMis
 
 // String formats the request and its outcome as one line.
 func (o Op) String() string {
-	end, request := o.Return.String(), o.Kind.String()
+	end := o.Return.String()
 	if o.Outcome == Unknown {
 		end = "?"
 	}
+
+	request := o.Kind.String()
 	if o.Kind == Set {
 		request += " " + o.Desired.String()
 	}
@@ -110,6 +112,7 @@ func (o Op) String() string {
 	if o.IdempotencyKey != "" {
 		request += fmt.Sprintf(" with idempotency key %q", o.IdempotencyKey)
 	}
+
 	return fmt.Sprintf("client %d, %s to %s: %s → %s", o.Client, o.Call, end, request, o.reply())
 }
 

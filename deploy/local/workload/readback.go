@@ -28,6 +28,7 @@ func (h *History) ReadBack(ctx context.Context, nodes verify.Nodes, token TokenF
 	for _, key := range keys {
 		videosOf[key.User] = append(videosOf[key.User], string(key.Video))
 	}
+
 	var mu sync.Mutex
 	var gets []Op
 	g, ctx := errgroup.WithContext(ctx)
@@ -36,6 +37,7 @@ func (h *History) ReadBack(ctx context.Context, nodes verify.Nodes, token TokenF
 		for batch := range slices.Chunk(videos, maxBatch) {
 			g.Go(func() error {
 				ops, err := h.readBatch(ctx, nodes, token, user, batch)
+
 				mu.Lock()
 				defer mu.Unlock()
 				gets = append(gets, ops...)
@@ -43,6 +45,7 @@ func (h *History) ReadBack(ctx context.Context, nodes verify.Nodes, token TokenF
 			})
 		}
 	}
+
 	err := g.Wait()
 	return gets, err
 }
@@ -53,24 +56,29 @@ func (h *History) readBatch(ctx context.Context, nodes verify.Nodes, token Token
 	if err != nil {
 		return nil, fmt.Errorf("minting a token for %q: %w", user, err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readBackTimeout)
 	defer cancel()
+
 	names := slices.Collect(maps.Keys(nodes)) // the random order of a map spreads the batches over the nodes
 	for i := 0; ; i++ {
 		get := Op{Kind: Get, Client: readBackClient, Node: names[i%len(names)], Call: h.Now(), Attempts: i + 1}
 		reply, err := nodes[get.Node].BatchGetReactions(verify.WithToken(ctx, bearer), &likewisev1.BatchGetReactionsRequest{VideoIds: videos})
 		get.Return = h.Now()
+
 		var gets []Op
 		for _, item := range reply.GetOutcomes() {
 			if item.GetState() == nil {
 				err = fmt.Errorf("video %s: %s", item.GetVideoId(), item.GetError().GetMessage())
 			}
-			get.Key, get.Result = Key{storage.VideoID(item.GetVideoId()), user}, resultOf(item.GetState())
+			get.Key = Key{storage.VideoID(item.GetVideoId()), user}
+			get.Result = resultOf(item.GetState())
 			gets = append(gets, get)
 		}
 		if err == nil {
 			return gets, nil
 		}
+
 		if !storage.Sleep(ctx, defaultBackoff) {
 			return nil, fmt.Errorf("reading back the reactions of %q from %s: %w", user, get.Node, err)
 		}

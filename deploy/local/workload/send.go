@@ -24,7 +24,8 @@ func Dial(client connect.HTTPClient, addr string) likewisev1connect.ReactionServ
 // Send sends a Set or Get once, and returns op with its times, outcome, result and error.
 // The times are relative to began. ctx must carry the user's token; see verify.WithToken.
 func Send(ctx context.Context, node likewisev1connect.ReactionServiceClient, began time.Time, op Op) Op {
-	op.Call, op.Attempts = time.Since(began), 1
+	op.Call = time.Since(began)
+	op.Attempts = 1
 	attempt(ctx, node, &op)
 	op.Return = time.Since(began)
 	return op
@@ -34,21 +35,32 @@ func Send(ctx context.Context, node likewisev1connect.ReactionServiceClient, beg
 func attempt(ctx context.Context, node likewisev1connect.ReactionServiceClient, op *Op) *likewisev1.SetReactionResponse {
 	if op.Kind == Get {
 		reply, err := node.GetReaction(ctx, &likewisev1.GetReactionRequest{VideoId: string(op.Key.Video)})
-		op.Outcome, op.Result, op.Err = OK, resultOf(reply), err
+		op.Outcome = OK
+		op.Result = resultOf(reply)
+		op.Err = err
 		if err != nil {
 			op.Outcome = Failed // a read has no effect, so its outcome is never unknown
 		}
 		return nil
 	}
+
 	ctx, outcomeOf := traceWrite(ctx)
 	reply, err := node.SetReaction(ctx, &likewisev1.SetReactionRequest{
-		VideoId: string(op.Key.Video), Reaction: reactionToProto(op.Desired), IdempotencyKey: op.IdempotencyKey, ExpectedVersion: op.Expected,
+		VideoId:         string(op.Key.Video),
+		Reaction:        reactionToProto(op.Desired),
+		IdempotencyKey:  op.IdempotencyKey,
+		ExpectedVersion: op.Expected,
 	})
-	op.Outcome, op.Result, op.Err = outcomeOf(err), resultOf(reply), err
-	op.Result.Previous, op.Result.Changed = reactionFromProto(reply.GetPreviousReaction()), reply.GetChanged()
+
+	op.Outcome = outcomeOf(err)
+	op.Result = resultOf(reply)
+	op.Err = err
+	op.Result.Previous = reactionFromProto(reply.GetPreviousReaction())
+	op.Result.Changed = reply.GetChanged()
 	if current := detail[*likewisev1.VersionMismatch](err); current != nil {
 		op.Result = resultOf(current)
 	}
+
 	return reply
 }
 

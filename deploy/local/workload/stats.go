@@ -25,6 +25,7 @@ func (w *Workload) Stats() Stats {
 func (w *Workload) RecentStats() Stats {
 	w.meter.mu.Lock()
 	defer w.meter.mu.Unlock()
+
 	stats := w.meter.recent.stats()
 	w.meter.recent = newLatencies()
 	return stats
@@ -50,6 +51,7 @@ func (l latencies) stats() Stats {
 	percentile := func(histogram int, p float64) time.Duration {
 		return time.Duration(l[histogram].ValueAtQuantile(p)) * time.Microsecond
 	}
+
 	return Stats{
 		Acknowledged: l[setLatency].TotalCount(),
 		SetP50:       percentile(setLatency, 50),
@@ -68,6 +70,7 @@ func newMeter() *meter { return &meter{total: newLatencies(), recent: newLatenci
 func (m *meter) record(histogram int, latency time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, l := range []latencies{m.total, m.recent} {
 		_ = l[histogram].RecordValue(min(latency, maxLatency).Microseconds()) // fails only for a value out of range
 	}

@@ -107,6 +107,7 @@ func (c Config) validate() error {
 			return fmt.Errorf("region %q needs Addrs, and with Mix.AdminToken also OpsAddrs", r.Name)
 		}
 	}
+
 	switch m := c.Mix; {
 	case len(c.Regions) == 0 || c.Token == nil:
 		return errors.New("Regions and Token are required")
@@ -149,9 +150,12 @@ func New(cfg Config) (*Workload, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("invalid workload: %w", err)
 	}
+
 	cfg = cfg.withDefaults()
 	w := &Workload{
-		cfg: cfg, history: NewHistory(), meter: newMeter(),
+		cfg:     cfg,
+		history: NewHistory(),
+		meter:   newMeter(),
 		limiter: rate.NewLimiter(cmp.Or(rate.Limit(cfg.Rate), rate.Inf), max(1, int(cfg.Rate/10))),
 		// The clients use HTTP/1.1. It costs less per call than HTTP/2, and a broken connection fails only one call.
 		transport: &http.Transport{
@@ -163,6 +167,7 @@ func New(cfg Config) (*Workload, error) {
 	for _, r := range cfg.Regions {
 		w.regions = append(w.regions, w.dialRegion(r))
 	}
+
 	return w, nil
 }
 
@@ -171,6 +176,7 @@ func (w *Workload) dialRegion(cfg Region) *region {
 	if w.cfg.HTTPClient != nil {
 		client = w.cfg.HTTPClient(cfg.Name)
 	}
+
 	r := &region{name: cfg.Name}
 	for i, addr := range cfg.Addrs {
 		name := fmt.Sprintf("%s-%d", cfg.Name, i+1)
@@ -179,6 +185,7 @@ func (w *Workload) dialRegion(cfg Region) *region {
 		}
 		r.nodes = append(r.nodes, node{Dial(client, addr), name})
 	}
+
 	for _, addr := range cfg.OpsAddrs {
 		r.admins = append(r.admins, likewisev1connect.NewAdminServiceClient(client, "http://"+addr))
 	}
@@ -189,6 +196,7 @@ func (w *Workload) dialRegion(cfg Region) *region {
 // Errors from nodes go into the history. Run returns only the errors of Config.Token and Config.BeforeSet.
 func (w *Workload) Run(ctx context.Context) error {
 	defer w.transport.CloseIdleConnections()
+
 	g, ctx := errgroup.WithContext(ctx)
 	for id := range w.cfg.ClientsPerRegion * len(w.regions) {
 		g.Go(func() error { return w.newClient(id).run(ctx) })
@@ -199,6 +207,7 @@ func (w *Workload) Run(ctx context.Context) error {
 			return nil
 		})
 	}
+
 	return g.Wait()
 }
 
@@ -209,10 +218,12 @@ func (w *Workload) token(user storage.UserID) (string, error) {
 	if token, ok := w.tokens.Load(user); ok {
 		return token.(string), nil //nolint:forcetypeassert // tokens holds only strings
 	}
+
 	token, err := w.cfg.Token(string(user))
 	if err != nil {
 		return "", fmt.Errorf("minting a token for %q: %w", user, err)
 	}
+
 	w.tokens.Store(user, token)
 	return token, nil
 }

@@ -47,12 +47,14 @@ func (r redis) Page(ctx context.Context, user string, videos []string) ([]Item, 
 	if user != "" {
 		commands = append(commands, r.client.B().Hmget().Key("u:"+user).Field(videos...).Build())
 	}
+
 	items := make([]Item, len(videos))
 	for i, reply := range r.client.DoMulti(ctx, commands...) {
 		values, err := reply.ToArray()
 		if err != nil {
 			return nil, err
 		}
+
 		// AsInt64 returns 0 and an error for a missing field.
 		if i < len(videos) {
 			items[i].VideoID = videos[i]
@@ -60,10 +62,12 @@ func (r redis) Page(ctx context.Context, user string, videos []string) ([]Item, 
 			items[i].Dislikes, _ = values[1].AsInt64()
 			continue
 		}
+
 		for j := range items {
 			items[j].Own, _ = values[j].AsInt64()
 		}
 	}
+
 	return items, nil
 }
 

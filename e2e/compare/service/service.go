@@ -39,14 +39,17 @@ func Handler(store Store, secret []byte) http.Handler {
 			http.Error(w, "bad request", http.StatusBadRequest)
 			return
 		}
+
 		reaction := map[string]int64{"LIKE": 1, "DISLIKE": 2}[body.Reaction]
 		item, err := store.Set(r.Context(), r.PathValue("id"), user, body.IdempotencyKey, reaction)
 		reply(w, item, err)
 	})
+
 	mux.HandleFunc("GET /v1/reaction-counts:batchGet", func(w http.ResponseWriter, r *http.Request) {
 		items, err := store.Page(r.Context(), userOf(r, secret), r.URL.Query()["videoIds"])
 		reply(w, items, err)
 	})
+
 	mux.HandleFunc("GET /verify", func(w http.ResponseWriter, r *http.Request) { reply(w, "ok", store.Verify(r.Context())) })
 	return mux
 }
@@ -57,6 +60,7 @@ func userOf(r *http.Request, secret []byte) string {
 	if !ok {
 		return ""
 	}
+
 	var claims jwt.RegisteredClaims
 	key := func(*jwt.Token) (any, error) { return secret, nil }
 	if _, err := jwt.ParseWithClaims(token, &claims, key, jwt.WithValidMethods([]string{"HS256"})); err != nil {
@@ -70,6 +74,7 @@ func reply(w http.ResponseWriter, value any, err error) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(value) // fails only if the client has disconnected
 }

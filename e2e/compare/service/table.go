@@ -18,6 +18,7 @@ func NewTable(ctx context.Context, url string) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = pool.Exec(ctx, `
 		CREATE TABLE likes (user_id text COLLATE "C", video_id text COLLATE "C", reaction int2 NOT NULL, previous int2 NOT NULL,
 			at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (user_id, video_id));

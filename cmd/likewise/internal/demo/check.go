@@ -34,29 +34,48 @@ const (
 func (t *trafficRun) check(ctx context.Context) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	ops := t.workload.History().Ops()
-	summary, stats := workload.Summarize(ops), t.workload.Stats()
+	summary := workload.Summarize(ops)
+	stats := t.workload.Stats()
+
 	t.logf("traffic stopped; waiting for the last writes, then checking")
 	wait := settleTime
 	if summary.Unknown > 0 {
 		wait = settleTimeAfterUnknown
 	}
 	storage.Sleep(ctx, wait)
+
 	forwarded, err := t.forwardedCalls(ctx)
 	if err != nil {
 		return result{}, err
 	}
+
 	r := result{
-		Database: t.describeDatabase(), Regions: len(t.regions), Nodes: len(t.cluster.Nodes()),
-		Acknowledged: summary.Acknowledged, Changed: summary.Changed, Unchanged: summary.Unchanged,
-		Failed: summary.Failed, Unknown: summary.Unknown, Forwarded: forwarded, ProjectionLag: t.lag,
-		SetP50: milliseconds(stats.SetP50), SetP99: milliseconds(stats.SetP99), CountsP99: milliseconds(stats.CountsP99),
-		NaiveEvents: t.naiveCounters.Fed(), DurationSeconds: seconds(t.duration), RTT: milliseconds(t.flags.RTT), Seed: t.seed,
+		Database:        t.describeDatabase(),
+		Regions:         len(t.regions),
+		Nodes:           len(t.cluster.Nodes()),
+		Acknowledged:    summary.Acknowledged,
+		Changed:         summary.Changed,
+		Unchanged:       summary.Unchanged,
+		Failed:          summary.Failed,
+		Unknown:         summary.Unknown,
+		Forwarded:       forwarded,
+		ProjectionLag:   t.lag,
+		SetP50:          milliseconds(stats.SetP50),
+		SetP99:          milliseconds(stats.SetP99),
+		CountsP99:       milliseconds(stats.CountsP99),
+		NaiveEvents:     t.naiveCounters.Fed(),
+		DurationSeconds: seconds(t.duration),
+		RTT:             milliseconds(t.flags.RTT),
+		Seed:            t.seed,
 	}
 	r.Freshness, r.Sources = t.prober.results()
+
 	if err := t.checkReactions(ctx, ops, &r); err != nil {
 		return result{}, err
 	}
+
 	finalCounts, err := t.recountAll(ctx)
 	if err != nil {
 		return result{}, err
@@ -64,6 +83,7 @@ func (t *trafficRun) check(ctx context.Context) (result, error) {
 	if err := t.checkCounts(ctx, slices.Sorted(maps.Keys(finalCounts)), &r); err != nil {
 		return result{}, err
 	}
+
 	err = t.checkNaiveCounters(ctx, ops, finalCounts, &r)
 	return r, err
 }
@@ -74,12 +94,14 @@ func (t *trafficRun) checkReactions(ctx context.Context, ops []workload.Op, r *r
 	if err != nil {
 		return err
 	}
+
 	keys := workload.Keys(ops)
 	t.logf("reading %s reactions back", cli.WithCommas(len(keys)))
 	final, err := t.workload.History().ReadBack(ctx, t.nodeClients(), userToken, keys)
 	if err != nil {
 		return err
 	}
+
 	lost := workload.Lost(ops, final)
 	r.Lost = len(lost)
 	r.Details = append(r.Details, lost[:min(len(lost), maxDetails)]...)
@@ -96,6 +118,7 @@ func withoutDeletedVideos(ctx context.Context, readShards readShardsFunc, ops []
 	for _, key := range workload.Keys(ops) {
 		deleted[key.Video] = false
 	}
+
 	for videos := range slices.Chunk(slices.Sorted(maps.Keys(deleted)), stateBatchSize) {
 		shards, err := readShards(ctx, storage.Primary, videos)
 		if err != nil {
@@ -105,6 +128,7 @@ func withoutDeletedVideos(ctx context.Context, readShards readShardsFunc, ops []
 			deleted[video] = shards[i].Video == storage.VideoDeleted
 		}
 	}
+
 	return slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return deleted[op.Key.Video] }), nil
 }
 
@@ -116,6 +140,7 @@ func (t *trafficRun) checkCounts(ctx context.Context, videos []storage.VideoID, 
 	if err != nil {
 		return err
 	}
+
 	for _, row := range report.Rows {
 		if row.Deleted {
 			r.VideosDeleted++
@@ -125,23 +150,30 @@ func (t *trafficRun) checkCounts(ctx context.Context, videos []storage.VideoID, 
 			r.Details = append(r.Details, row.String())
 		}
 	}
+
 	repairs, err := reconcile.Reconciler{Store: t.store.DB}.Repairs(ctx, "", reconcile.Repair{}, listPageSize)
 	if err != nil {
 		return err
 	}
 	repairs = slices.DeleteFunc(repairs, func(repair reconcile.Repair) bool { return repair.Video == lab.RepairVideo })
-	r.VideosChecked, r.Repairs = report.Checked-r.VideosDeleted, len(repairs)
+
+	r.VideosChecked = report.Checked - r.VideosDeleted
+	r.Repairs = len(repairs)
 	return nil
 }
 
 // checkNaiveCounters compares the naive counters with the reactions that this run has added.
 // The naive counters have received no events of earlier runs or of other videos.
-func (t *trafficRun) checkNaiveCounters(ctx context.Context, ops []workload.Op, finalCounts map[storage.VideoID]storage.Tally, r *result) error {
+func (t *trafficRun) checkNaiveCounters(
+	ctx context.Context, ops []workload.Op, finalCounts map[storage.VideoID]storage.Tally, r *result,
+) error {
 	added := make(map[storage.VideoID]storage.Tally)
 	for _, key := range workload.Keys(ops) {
-		initial, final := t.initialCounts[key.Video], finalCounts[key.Video]
+		initial := t.initialCounts[key.Video]
+		final := finalCounts[key.Video]
 		added[key.Video] = storage.Tally{Likes: final.Likes - initial.Likes, Dislikes: final.Dislikes - initial.Dislikes}
 	}
+
 	blind, err := t.naiveCounters.Blind(ctx)
 	if err != nil {
 		return err
@@ -150,7 +182,9 @@ func (t *trafficRun) checkNaiveCounters(ctx context.Context, ops []workload.Op, 
 	if err != nil {
 		return err
 	}
-	r.BlindOffBy, r.ReadThenWriteOffBy = naive.OffBy(blind, added), naive.OffBy(readThenWrite, added)
+
+	r.BlindOffBy = naive.OffBy(blind, added)
+	r.ReadThenWriteOffBy = naive.OffBy(readThenWrite, added)
 	return nil
 }
 
@@ -171,6 +205,7 @@ func (e *environment) recountAll(ctx context.Context) (map[storage.VideoID]stora
 		if err != nil || len(videos) == 0 {
 			return counts, err
 		}
+
 		for _, video := range videos {
 			recount, err := e.store.Recount(ctx, video)
 			if err != nil {
@@ -178,6 +213,7 @@ func (e *environment) recountAll(ctx context.Context) (map[storage.VideoID]stora
 			}
 			counts[video] = recount.Rows
 		}
+
 		after = videos[len(videos)-1]
 	}
 }

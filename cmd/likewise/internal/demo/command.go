@@ -51,7 +51,9 @@ type Command struct {
 
 // Help returns the description that --help prints.
 func (*Command) Help() string {
-	return `Start a database, nodes and simulated users. Open the first URL to see the Lab, a web page that lets you break the system. Ctrl-C checks the counts, stops all processes and removes all temporary files. The exit status is 1 if a count is wrong or an acknowledged reaction is lost.
+	return "Start a database, nodes and simulated users. Open the first URL to see the Lab, a web page that lets you break the system. " +
+		"Ctrl-C checks the counts, stops all processes and removes all temporary files. " +
+		`The exit status is 1 if a count is wrong or an acknowledged reaction is lost.
 
 Example:
   likewise demo --headless --duration 20s --json`
@@ -63,6 +65,7 @@ func (c *Command) Validate() error {
 	for i := range min(len(regions), len(c.Regions)) {
 		c.Regions[i] = string(regions[i]) // without surrounding spaces
 	}
+
 	return cmp.Or(
 		err,
 		cli.CheckRange("nodes", c.Nodes, 1, 100),
@@ -108,18 +111,24 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 	defer cancel()
 	checkCtx, cancelCheck := untilSecondSignal(ctx)
 	defer cancelCheck()
+
 	out := std.Out
 	if c.JSON {
 		out = std.Err
 	}
 	e := &environment{
-		flags: c, regions: c.regions(), showStatusLine: !c.Headless && cli.IsTerminal(out),
-		out: cancelOnError{out, cancel}, log: cancelOnError{std.Err, cancel},
+		flags:          c,
+		regions:        c.regions(),
+		showStatusLine: !c.Headless && cli.IsTerminal(out),
+		out:            cancelOnError{out, cancel},
+		log:            cancelOnError{std.Err, cancel},
 	}
+
 	r, err := e.runDemo(ctx, checkCtx)
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		err = cli.PrintJSON(std.Out, r)
 	} else {
@@ -134,6 +143,7 @@ func untilSecondSignal(ctx context.Context) (context.Context, context.CancelFunc
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+
 	go func() {
 		defer cancel()
 		defer signal.Stop(signals)
@@ -144,6 +154,7 @@ func untilSecondSignal(ctx context.Context) (context.Context, context.CancelFunc
 			}
 		}
 	}()
+
 	return ctx, cancel
 }
 

@@ -34,6 +34,7 @@ func (e *environment) startDatabase(ctx context.Context) error {
 	if e.flags.onCockroach() {
 		start = e.startCockroach
 	}
+
 	flag := e.flags.databaseFlag()
 	err := cli.ExplainDatabase(cmp.Or(flag, "db"), start(ctx))
 	if _, explained := errors.AsType[*cli.FlagError](err); explained || flag == "" {
@@ -61,7 +62,8 @@ func (c *Command) databaseFlag() string {
 func (c *Command) cockroachOptions() cockroach.Options {
 	options := cockroach.Options{Binary: cmp.Or(c.CockroachBin, cockroach.FromEnvironment().Binary), Global: c.CockroachGlobal}
 	if !c.CockroachGlobal {
-		options.Regions, options.NodesPerRegion = c.regions(), c.CockroachNodes
+		options.Regions = c.regions()
+		options.NodesPerRegion = c.CockroachNodes
 	}
 	return options
 }
@@ -69,6 +71,7 @@ func (c *Command) cockroachOptions() cockroach.Options {
 func (e *environment) startCockroach(ctx context.Context) error {
 	options := e.flags.cockroachOptions()
 	options.Progress = e.logLine
+
 	server, err := cockroach.Start(ctx, options)
 	if err != nil && e.flags.CockroachBin == "" && options.Binary != "" {
 		return fmt.Errorf("COCKROACH_BINARY: %w", err)
@@ -77,10 +80,12 @@ func (e *environment) startCockroach(ctx context.Context) error {
 		return err
 	}
 	e.onStop(server.Close)
+
 	e.useServer(server, databaseName)
 	for _, region := range e.regions {
 		e.regionURLs[region] = server.URLOf(region, databaseName)
 	}
+
 	return server.CreateDatabase(ctx, databaseName)
 }
 
@@ -91,17 +96,20 @@ func (e *environment) startPostgres(ctx context.Context) error {
 	} else if err := checkConnection(ctx, options.URL); err != nil {
 		return err
 	}
+
 	server, err := postgres.Start(ctx, options)
 	if err != nil {
 		return err
 	}
 	e.onStop(server.Close) // also closes the standbys
+
 	if options.URL != "" { // the server is the user's, so the demo changes only a temporary database
 		name := "likewise_demo_" + newRunID()
 		e.useServer(server, name)
 		e.onStop(func(ctx context.Context) error { return server.DropDatabase(ctx, name) })
 		return server.CreateDatabase(ctx, name)
 	}
+
 	e.useServer(server, databaseName)
 	// Start the standbys first, because a base backup would have to flush the new database to disk.
 	if err := e.startStandbys(ctx, server); err != nil {
@@ -125,7 +133,9 @@ func newRunID() string { return strconv.FormatInt(time.Now().UnixMilli(), 36) }
 // useServer makes all regions use one database of the server.
 func (e *environment) useServer(server databaseServer, database string) {
 	e.logLine(server.Describe())
-	e.server, e.databaseURL, e.regionURLs = server, server.URL(database), make(map[string]string)
+	e.server = server
+	e.databaseURL = server.URL(database)
+	e.regionURLs = make(map[string]string)
 	for _, region := range e.regions {
 		e.regionURLs[region] = e.databaseURL
 	}
@@ -137,8 +147,10 @@ func (e *environment) startStandbys(ctx context.Context, primary *postgres.Serve
 	if len(regions) == 0 {
 		return nil
 	}
+
 	e.logf("starting a standby in %s", strings.Join(regions, ", "))
 	e.standbys = make(map[string]*postgres.Standby)
+
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
 	for _, region := range regions {
@@ -147,12 +159,14 @@ func (e *environment) startStandbys(ctx context.Context, primary *postgres.Serve
 			if err != nil {
 				return err
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			e.standbys[region] = standby
 			return nil
 		})
 	}
+
 	return g.Wait()
 }
 

@@ -57,6 +57,7 @@ type environment struct {
 func (e *environment) runDemo(ctx, checkCtx context.Context) (_ result, err error) {
 	start := time.Now()
 	defer func() { err = errors.Join(err, e.stop(ctx)) }()
+
 	for _, step := range []func(context.Context) error{
 		e.listenForLab, e.startDatabase, e.linkDatabase, e.startNodes, e.connect, e.writeState,
 	} {
@@ -64,12 +65,14 @@ func (e *environment) runDemo(ctx, checkCtx context.Context) (_ result, err erro
 			return result{}, err
 		}
 	}
+
 	if !e.flags.Headless {
 		if err := e.printWelcome(); err != nil {
 			return result{}, err
 		}
 	}
 	startupTime := time.Since(start)
+
 	r, err := e.runAndCheck(ctx, checkCtx)
 	r.FirstCallSeconds = seconds(startupTime)
 	return r, err
@@ -84,9 +87,11 @@ func (e *environment) onStop(cleanup func(context.Context) error) {
 func (e *environment) stop(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
+
 	if e.server != nil {
 		e.logf("stopping")
 	}
+
 	for _, cleanup := range slices.Backward(e.cleanups) {
 		err = errors.Join(err, cleanup(ctx))
 	}
@@ -98,6 +103,7 @@ func (e *environment) connect(ctx context.Context) (err error) {
 	if e.store, err = sqlstore.Open(ctx, sqlstore.Config{URL: e.databaseURL}); err != nil {
 		return err
 	}
+
 	e.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: warmUpConcurrency}}
 	e.onStop(func(context.Context) error {
 		e.client.CloseIdleConnections()

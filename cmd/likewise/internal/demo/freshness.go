@@ -86,6 +86,7 @@ func (p *prober) run(ctx context.Context) error {
 	for _, node := range p.endpoints {
 		byRegion[node.region] = append(byRegion[node.region], node)
 	}
+
 	g, ctx := errgroup.WithContext(ctx)
 	for region, nodes := range byRegion {
 		g.Go(func() error { return p.probeFrom(ctx, region, nodes) })
@@ -101,13 +102,20 @@ func (p *prober) probeFrom(ctx context.Context, region string, nodes []endpoint)
 		if err != nil {
 			return err
 		}
-		likes, reaction := int64(1), likewisev1.Reaction_LIKE
+
+		likes := int64(1)
+		reaction := likewisev1.Reaction_LIKE
 		if i%2 == 1 {
-			likes, reaction = 0, likewisev1.Reaction_NONE
+			likes = 0
+			reaction = likewisev1.Reaction_NONE
 		}
-		if p.write(verify.WithToken(ctx, token), nodes[i/2%len(nodes)], &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction}) {
+
+		req := &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction}
+		acknowledged := p.write(verify.WithToken(ctx, token), nodes[i/2%len(nodes)], req)
+		if acknowledged {
 			p.measure(context.WithoutCancel(ctx), region, video, likes)
 		}
+
 		storage.Sleep(ctx, p.interval)
 	}
 	return nil
@@ -122,6 +130,7 @@ func (p *prober) write(ctx context.Context, node endpoint, req *likewisev1.SetRe
 		if err == nil {
 			return true
 		}
+
 		storage.Sleep(ctx, p.interval)
 	}
 	return false
@@ -132,6 +141,7 @@ func (p *prober) measure(ctx context.Context, writeRegion, video string, likes i
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for _, node := range p.endpoints {
 		wg.Go(func() {
@@ -151,6 +161,7 @@ func (p *prober) awaitLikes(ctx context.Context, node endpoint, video string, li
 				return
 			}
 		}
+
 		storage.Sleep(ctx, pollInterval)
 	}
 }
@@ -158,6 +169,7 @@ func (p *prober) awaitLikes(ctx context.Context, node endpoint, video string, li
 func (p *prober) recordSource(region string, source likewisev1.CountSource) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	switch source {
 	case likewisev1.CountSource_FOLLOWER:
 		p.regions[region].sources.Follower++
@@ -169,6 +181,7 @@ func (p *prober) recordSource(region string, source likewisev1.CountSource) {
 func (p *prober) recordDelay(readRegion, writeRegion string, delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	histogram := p.regions[readRegion].otherRegions
 	if readRegion == writeRegion {
 		histogram = p.regions[readRegion].sameRegion
@@ -180,7 +193,9 @@ func (p *prober) recordDelay(readRegion, writeRegion string, delay time.Duration
 func (p *prober) results() (map[string]freshness, map[string]sources) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delays, reads := make(map[string]freshness), make(map[string]sources)
+
+	delays := make(map[string]freshness)
+	reads := make(map[string]sources)
 	for region, stats := range p.regions {
 		if stats.sameRegion.TotalCount() > 0 {
 			delays[region] = freshness{SameRegion: p99(stats.sameRegion), OtherRegions: p99(stats.otherRegions)}
@@ -189,6 +204,7 @@ func (p *prober) results() (map[string]freshness, map[string]sources) {
 			reads[region] = stats.sources
 		}
 	}
+
 	return delays, reads
 }
 

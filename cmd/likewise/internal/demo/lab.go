@@ -21,16 +21,20 @@ func (e *environment) listenForLab(ctx context.Context) (err error) {
 	if e.flags.Headless {
 		return nil
 	}
+
 	var listen net.ListenConfig
-	if e.labListener, err = listen.Listen(ctx, "tcp", fmt.Sprint("127.0.0.1:", max(e.flags.Port-1, 0))); err != nil {
-		if e.labListener, err = listen.Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
-			return err
-		}
+	e.labListener, err = listen.Listen(ctx, "tcp", fmt.Sprint("127.0.0.1:", max(e.flags.Port-1, 0)))
+	if err != nil {
+		e.labListener, err = listen.Listen(ctx, "tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return err
 	}
 	e.onStop(func(context.Context) error {
 		e.labListener.Close() // fails if the Lab has closed the listener already
 		return nil
 	})
+
 	e.printLabURL = sync.OnceFunc(func() {
 		fmt.Fprintf(e.log, "The Lab: http://%s (ready in a few seconds)\n", e.labListener.Addr())
 	})
@@ -44,11 +48,13 @@ func (e *environment) linkDatabase(ctx context.Context) error {
 	if e.flags.Headless || len(e.standbys) == 0 {
 		return nil
 	}
+
 	primary, err := url.Parse(e.databaseURL)
 	if err != nil {
 		return err
 	}
 	e.databaseLinks.Place(primary.Host, e.regions[0])
+
 	for region := range e.standbys {
 		linked := *primary
 		if linked.Host, err = e.databaseLinks.Forward(ctx, region, primary.Host); err != nil {
@@ -56,6 +62,7 @@ func (e *environment) linkDatabase(ctx context.Context) error {
 		}
 		e.regionURLs[region] = linked.String()
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the nodes need the links until they have stopped
 	var g errgroup.Group
 	g.Go(func() error { return e.databaseLinks.Run(ctx) })
@@ -63,6 +70,7 @@ func (e *environment) linkDatabase(ctx context.Context) error {
 		cancel()
 		return g.Wait()
 	})
+
 	return nil
 }
 
@@ -75,6 +83,7 @@ func (e *environment) serveLabAndSupervise(ctx context.Context) error {
 		defer close(labDone)
 		return e.serveLab(ctx)
 	})
+
 	for _, n := range e.cluster.Nodes() {
 		g.Go(func() error { return e.supervise(ctx, n, labDone) })
 	}
@@ -87,22 +96,31 @@ func (e *environment) serveLab(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
+
 	config := lab.Config{
-		Regions: e.regions, Nodes: e.cluster.Nodes(), DatabaseURL: e.databaseURL, Store: e.store,
-		Client: e.client, Token: userToken, Restarts: &e.restarts,
-		Isolate:   e.changeLinks((*wan.Network).Cut, (*postgres.Standby).PauseReplay),
-		Reconnect: e.changeLinks((*wan.Network).Heal, (*postgres.Standby).ResumeReplay),
+		Regions:     e.regions,
+		Nodes:       e.cluster.Nodes(),
+		DatabaseURL: e.databaseURL,
+		Store:       e.store,
+		Client:      e.client,
+		Token:       userToken,
+		Restarts:    &e.restarts,
+		Isolate:     e.changeLinks((*wan.Network).Cut, (*postgres.Standby).PauseReplay),
+		Reconnect:   e.changeLinks((*wan.Network).Heal, (*postgres.Standby).ResumeReplay),
 	}
 	if len(e.standbys) > 0 {
 		config.Primary = e.regions[0]
 	}
+
 	return lab.Serve(ctx, e.labListener, config)
 }
 
 // changeLinks returns a function that cuts or restores a region's links: calls between nodes,
 // connections to the primary, and replication. Gossip passes, because cutting gossip needs network namespaces.
 // The function pauses a standby instead of cutting its link, so that the standby can catch up after any time.
-func (e *environment) changeLinks(link func(n *wan.Network, a, b string), replay func(*postgres.Standby, context.Context) error) func(context.Context, string) error {
+func (e *environment) changeLinks(
+	link func(n *wan.Network, a, b string), replay func(*postgres.Standby, context.Context) error,
+) func(context.Context, string) error {
 	return func(ctx context.Context, region string) (err error) {
 		for _, other := range e.regions {
 			if other != region {

@@ -34,10 +34,12 @@ func (e *environment) startNodes(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("finding the likewise binary: %w", err)
 	}
+
 	indexPage, err := e.writeIndexPage()
 	if err != nil {
 		return fmt.Errorf("writing the demo's page: %w", err)
 	}
+
 	config := cluster.Config{
 		Binary:         binary,
 		Regions:        e.regions,
@@ -61,10 +63,12 @@ func (e *environment) startNodes(ctx context.Context) error {
 	if e.flags.onCockroach() {
 		config.StartTimeout = cockroachStartTimeout
 	}
+
 	if e.cluster, err = cluster.Start(ctx, config); err != nil {
 		return err
 	}
 	e.onStop(e.cluster.Close)
+
 	for _, n := range e.cluster.Nodes() {
 		e.logf("%s (pid %d) serves at http://%s, metrics at http://%s/metrics", n.Name(), n.Pid(), n.Addr(), n.OpsAddr())
 	}
@@ -95,6 +99,7 @@ func (e *environment) addrsByRegion() []workload.Region {
 func (e *environment) warmUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, warmUpTimeout)
 	defer cancel()
+
 	var g errgroup.Group
 	g.SetLimit(warmUpConcurrency)
 	for _, n := range e.cluster.Nodes() {
@@ -105,6 +110,7 @@ func (e *environment) warmUp(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
+
 				like := &likewisev1.SetReactionRequest{VideoId: warmUpVideo, Reaction: likewisev1.Reaction_LIKE}
 				if _, err := client.SetReaction(verify.WithToken(ctx, token), like); err != nil {
 					e.logf("warming up %s: %v", n.Name(), err) // the demo also works without the warm-up
@@ -113,6 +119,7 @@ func (e *environment) warmUp(ctx context.Context) error {
 			})
 		}
 	}
+
 	return g.Wait()
 }
 
@@ -127,6 +134,7 @@ func (e *environment) supervise(ctx context.Context, n *cluster.Node, done <-cha
 			}
 		case <-n.Done():
 		}
+
 		if err := e.restart(context.WithoutCancel(ctx), n); err != nil {
 			return err
 		}
@@ -138,13 +146,16 @@ func (e *environment) restart(ctx context.Context, n *cluster.Node) error {
 	if err := n.Err(); err != nil && !killedBySignal(err) { // after SIGTERM a node exits with status 0
 		return fmt.Errorf("node %s failed: %w\n%s", n.Name(), err, n.LogTail())
 	}
+
 	e.restarts.RLock()
 	defer e.restarts.RUnlock()
+
 	e.logf("%s was stopped; restarting it", n.Name())
 	err := n.Restart(ctx)
 	if killedBySignal(err) { // the node was killed again during its start
 		err = n.Restart(ctx)
 	}
+
 	if err == nil {
 		e.logf("%s (pid %d) serves again at http://%s", n.Name(), n.Pid(), n.Addr())
 	}

@@ -76,26 +76,35 @@ func (r result) writeText(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "\nResults of %.0f s on %s:\n\n", r.DurationSeconds, r.Database)
 	r.writeTraffic(w)
+
 	fmt.Fprintf(w, "\n  Counter\toff by\tover %s videos\n", cli.WithCommas(r.VideosChecked))
 	fmt.Fprintf(w, "  Likewise\t%s\tdifference between each node's counts and a recount of the reactions\n", cli.WithCommas(r.Drift))
-	fmt.Fprintf(w, "  likes = likes + 1\t%s\treceived %s events, including duplicates and retries\n", cli.WithCommas(r.BlindOffBy), cli.WithCommas(r.NaiveEvents))
+	fmt.Fprintf(w, "  likes = likes + 1\t%s\treceived %s events, including duplicates and retries\n",
+		cli.WithCommas(r.BlindOffBy), cli.WithCommas(r.NaiveEvents))
 	fmt.Fprintf(w, "  read, add, write\t%s\treceived the same events\n", cli.WithCommas(r.ReadThenWriteOffBy))
+
 	r.writeFreshness(w)
 	for _, line := range r.Details {
 		fmt.Fprintf(w, "  WRONG: %s\n", line)
 	}
+
 	return w.Flush()
 }
 
 func (r result) writeTraffic(w io.Writer) {
-	fmt.Fprintf(w, "  acknowledged\t%s\t%s changed a reaction, %s changed nothing\n", cli.WithCommas(r.Acknowledged), cli.WithCommas(r.Changed), cli.WithCommas(r.Unchanged))
-	fmt.Fprintf(w, "  not acknowledged\t%s\t%s had no effect, %s have an unknown outcome\n", cli.WithCommas(r.Failed+r.Unknown), cli.WithCommas(r.Failed), cli.WithCommas(r.Unknown))
+	fmt.Fprintf(w, "  acknowledged\t%s\t%s changed a reaction, %s changed nothing\n",
+		cli.WithCommas(r.Acknowledged), cli.WithCommas(r.Changed), cli.WithCommas(r.Unchanged))
+	fmt.Fprintf(w, "  not acknowledged\t%s\t%s had no effect, %s have an unknown outcome\n",
+		cli.WithCommas(r.Failed+r.Unknown), cli.WithCommas(r.Failed), cli.WithCommas(r.Unknown))
 	if r.Unknown > 0 {
 		fmt.Fprintf(w, "  \t\tunknown: no reply in time; the write was applied once or not at all\n")
 	}
+
 	fmt.Fprintf(w, "  forwarded\t%s\tcalls from one node to another node\n", cli.WithCommas(r.Forwarded))
-	fmt.Fprintf(w, "  latency\t%.1f ms\tmedian of writes; p99 of writes: %.1f ms; p99 of count reads: %.1f ms\n", r.SetP50, r.SetP99, r.CountsP99)
+	fmt.Fprintf(w, "  latency\t%.1f ms\tmedian of writes; p99 of writes: %.1f ms; p99 of count reads: %.1f ms\n",
+		r.SetP50, r.SetP99, r.CountsP99)
 	fmt.Fprintf(w, "  lost\t%s\treactions that differ from their last acknowledged write\n", cli.WithCommas(r.Lost))
+
 	if lag := r.ProjectionLag; lag.Seconds > 0 {
 		fmt.Fprintf(w, "  projection lag\t%.2f s\tat most, and at most %s changes on one node\n", lag.Seconds, cli.WithCommas(lag.Changes))
 	}
@@ -111,10 +120,13 @@ func (r result) writeFreshness(w io.Writer) {
 	if len(r.Freshness) == 0 {
 		return
 	}
+
 	fmt.Fprintf(w, "\n  Counts in\tp99 delay of a local write\tof a remote write\treads from the follower\tfrom the primary\n")
 	for _, region := range slices.Sorted(maps.Keys(r.Freshness)) {
-		delay, reads := r.Freshness[region], r.Sources[region]
-		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\n", region, formatDelay(delay.SameRegion), formatDelay(delay.OtherRegions), cli.WithCommas(reads.Follower), cli.WithCommas(reads.Primary))
+		delay := r.Freshness[region]
+		reads := r.Sources[region]
+		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\n",
+			region, formatDelay(delay.SameRegion), formatDelay(delay.OtherRegions), cli.WithCommas(reads.Follower), cli.WithCommas(reads.Primary))
 	}
 }
 

@@ -24,6 +24,7 @@ func (t *trafficRun) updateStatusLine(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	defer fmt.Fprintln(t.out)
+
 	var line statusLine
 	for {
 		select {
@@ -31,19 +32,23 @@ func (t *trafficRun) updateStatusLine(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		line.total, line.lastSecond = t.workload.Stats(), t.workload.RecentStats()
+
+		line.total = t.workload.Stats()
+		line.lastSecond = t.workload.RecentStats()
 		if forwarded, err := t.forwardedCalls(ctx); err == nil {
 			line.forwarded = forwarded
 		}
 		if recount, err := t.store.Recount(ctx, workload.HotVideo); err == nil {
 			line.hotVideo = recount
 		}
+
 		fmt.Fprint(t.out, clearLine, line)
 	}
 }
 
 func (l statusLine) String() string {
-	rows, drift := l.hotVideo.Rows, verify.Row{Stored: l.hotVideo.Stored, Recount: l.hotVideo.Rows}.Drift()
+	rows := l.hotVideo.Rows
+	drift := verify.Row{Stored: l.hotVideo.Stored, Recount: l.hotVideo.Rows}.Drift()
 	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  video %q: %s likes, %s dislikes, drift %d",
 		cli.WithCommas(l.total.Acknowledged), l.lastSecond.Acknowledged, milliseconds(l.lastSecond.SetP50), milliseconds(l.lastSecond.SetP99),
 		cli.WithCommas(l.forwarded), workload.HotVideo, cli.WithCommas(rows.Likes), cli.WithCommas(rows.Dislikes), drift)

@@ -30,14 +30,17 @@ func (e *environment) runAndCheck(ctx, checkCtx context.Context) (result, error)
 	defer context.AfterFunc(checkCtx, func() {
 		e.logf("skipping the check; another Ctrl-C stops at once and leaves temporary files")
 	})()
+
 	t, err := e.prepareTraffic(checkCtx)
 	if err != nil {
 		return result{}, err
 	}
 	defer t.naiveCounters.Close()
+
 	if err := t.run(ctx, checkCtx); err != nil {
 		return result{}, err
 	}
+
 	r, err := t.check(checkCtx)
 	if err != nil && checkCtx.Err() != nil {
 		return result{}, errors.New("the final check was skipped, so the counts are not verified")
@@ -49,11 +52,13 @@ func (e *environment) prepareTraffic(ctx context.Context) (_ *trafficRun, err er
 	if err := e.warmUp(ctx); err != nil {
 		return nil, err
 	}
+
 	runID := newRunID()
 	t := &trafficRun{environment: e, seed: e.flags.seed(), prober: e.newProber(runID)}
 	if t.initialCounts, err = e.recountAll(ctx); err != nil {
 		return nil, err
 	}
+
 	t.workload, err = workload.New(workload.Config{
 		Seed:             t.seed,
 		RunID:            runID,
@@ -68,6 +73,7 @@ func (e *environment) prepareTraffic(ctx context.Context) (_ *trafficRun, err er
 	if err != nil {
 		return nil, err
 	}
+
 	t.naiveCounters, err = naive.OpenFeeder(ctx, naive.FeederConfig{URL: e.databaseURL})
 	return t, err
 }
@@ -77,6 +83,7 @@ func (e *environment) newProber(runID string) *prober {
 	for _, n := range e.cluster.Nodes() {
 		endpoints = append(endpoints, endpoint{n.Region(), workload.Dial(e.client, n.Addr())})
 	}
+
 	if e.flags.rateLimit() > 0 {
 		return newProber(endpoints, slowProbeInterval, runID)
 	}
@@ -91,6 +98,7 @@ func (t *trafficRun) run(ctx, checkCtx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, t.flags.Duration)
 		defer cancel()
 	}
+
 	start := time.Now()
 	var counters errgroup.Group
 	counters.Go(func() error { return t.naiveCounters.Run(checkCtx) })
@@ -101,14 +109,17 @@ func (t *trafficRun) run(ctx, checkCtx context.Context) error {
 		g.Go(func() error { return t.prober.run(ctx) })
 	}
 	g.Go(func() error { return t.serveLabAndSupervise(ctx) })
+
 	var monitors sync.WaitGroup
 	monitors.Go(func() { t.sampleProjectionLag(ctx) })
 	if t.showStatusLine {
 		monitors.Go(func() { t.updateStatusLine(ctx) })
 	}
+
 	err := g.Wait()
 	monitors.Wait()
 	t.duration = time.Since(start)
+
 	t.naiveCounters.Finish()
 	if countersErr := counters.Wait(); countersErr != nil {
 		return countersErr // a failure of the naive counters also stops the workload, so report the cause

@@ -34,11 +34,13 @@ func (e *environment) writeIndexPage() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	file, err := os.CreateTemp("", "likewise-demo-*.html")
 	if err != nil {
 		return "", err
 	}
 	e.onStop(func(context.Context) error { return os.Remove(file.Name()) })
+
 	_, err = strings.NewReplacer("{{user}}", exampleUser, "{{token}}", token, "{{hot}}", workload.HotVideo).WriteString(file, pageHTML)
 	path, pathErr := filepath.Abs(file.Name()) // the nodes have another working directory
 	return path, errors.Join(err, pathErr, file.Close())
@@ -50,15 +52,18 @@ func (e *environment) writeState(context.Context) error {
 	for _, region := range e.addrsByRegion() {
 		state.Regions = append(state.Regions, cli.DemoRegion{Name: region.Name, Addrs: region.Addrs, OpsAddrs: region.OpsAddrs})
 	}
+
 	remove, err := state.Publish()
 	if errors.Is(err, cli.ErrOtherDemo) {
 		e.logf(`%v: commands such as "likewise set" still use that demo`, err)
 		return nil
 	}
-	if err == nil {
-		e.onStop(func(context.Context) error { return remove() })
+	if err != nil {
+		return err
 	}
-	return err
+
+	e.onStop(func(context.Context) error { return remove() })
+	return nil
 }
 
 // printWelcome prints the demo's addresses and example commands.
@@ -67,12 +72,15 @@ func (e *environment) printWelcome() error {
 	if err != nil {
 		return err
 	}
+
 	regions := e.addrsByRegion()
 	var urls strings.Builder
 	for _, region := range regions {
 		fmt.Fprintf(&urls, "  %-8s http://%s\n", region.Name, strings.Join(region.Addrs, "  http://"))
 	}
-	firstNode, otherNode := regions[0].Addrs[0], regions[len(regions)-1].Addrs[0]
+
+	firstNode := regions[0].Addrs[0]
+	otherNode := regions[len(regions)-1].Addrs[0]
 	fmt.Fprintf(e.out, welcomeText, urls.String(), token, firstNode, otherNode, os.Args[0], e.labListener.Addr())
 	return nil
 }

@@ -30,17 +30,21 @@ type clicksReply struct {
 
 // clicks sends the same clicks to Likewise and to the three naive counters, then reads the four counts.
 func (l *lab) clicks(ctx context.Context, req clicksRequest) (reply clicksReply, err error) {
-	all, video := slices.Concat(req.Groups...), storage.VideoID(videoPrefix+req.Video)
+	all := slices.Concat(req.Groups...)
+	video := storage.VideoID(videoPrefix + req.Video)
 	for _, c := range all {
 		if err := c.validate(req.Video); err != nil {
 			return reply, err
 		}
 	}
+
 	l.clicksMu.Lock()
 	defer l.clicksMu.Unlock()
+
 	if reply.Likewise, err = l.setAll(ctx, video, all); err != nil {
 		return reply, err
 	}
+
 	for _, group := range req.Groups {
 		var users []string
 		for _, c := range group {
@@ -52,11 +56,13 @@ func (l *lab) clicks(ctx context.Context, req clicksRequest) (reply clicksReply,
 			return reply, err
 		}
 	}
+
 	recount, err := l.Store.Recount(ctx, video)
 	if err != nil {
 		return reply, err
 	}
 	reply.Users = recount.Rows.Likes
+
 	reply.LabCounts, err = l.db.Counts(ctx, video)
 	return reply, err
 }
@@ -66,7 +72,9 @@ func (l *lab) setAll(ctx context.Context, video storage.VideoID, clicks []click)
 	if len(clicks) == 0 {
 		return 0, fmt.Errorf("%w: want at least one click", errInvalid)
 	}
-	nodes, replies := l.writingNodes(), make([]*likewisev1.SetReactionResponse, len(clicks))
+
+	nodes := l.writingNodes()
+	replies := make([]*likewisev1.SetReactionResponse, len(clicks))
 	var calls errgroup.Group
 	calls.SetLimit(64)
 	for i, c := range clicks {
@@ -83,12 +91,15 @@ func (l *lab) setAll(ctx context.Context, video storage.VideoID, clicks []click)
 	if err != nil {
 		return 0, err
 	}
+
 	last := slices.MaxFunc(replies, func(a, b *likewisev1.SetReactionResponse) int {
 		return a.GetCommittedAt().AsTime().Compare(b.GetCommittedAt().AsTime())
 	})
+
 	var shown *likewisev1.GetCountsResponse
 	for _, node := range nodes {
-		shown, err = workload.Dial(l.Client, node.Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: string(video), ConsistencyToken: last.GetConsistencyToken()})
+		req := &likewisev1.GetCountsRequest{VideoId: string(video), ConsistencyToken: last.GetConsistencyToken()}
+		shown, err = workload.Dial(l.Client, node.Addr()).GetCounts(ctx, req)
 		if err == nil {
 			break
 		}

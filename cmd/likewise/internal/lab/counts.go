@@ -42,12 +42,14 @@ func (l *lab) setup(ctx context.Context, _ struct{}) (setup, error) {
 	if err != nil {
 		return setup{}, err
 	}
+
 	s := setup{Primary: l.Primary, Homes: topology.Regions}
 	for i, id := range l.Regions {
 		r := region{ID: id, URL: "http://" + l.nodesOf(id)[0].Addr()}
 		for _, node := range l.nodesOf(id) {
 			r.Nodes = append(r.Nodes, node.Name())
 		}
+
 		for k := range usersPerRegion {
 			name := userName(i*usersPerRegion + k)
 			state, err := l.Store.Get(ctx, slotOf(countsVideo, name), countsVideo, storage.UserID(name))
@@ -56,8 +58,10 @@ func (l *lab) setup(ctx context.Context, _ struct{}) (setup, error) {
 			}
 			r.Users = append(r.Users, user{name, state.Reaction.String()})
 		}
+
 		s.Regions = append(s.Regions, r)
 	}
+
 	return s, nil
 }
 
@@ -89,8 +93,10 @@ func (l *lab) counts(ctx context.Context, req struct{ Region string }) (*counts,
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
+
 	reply, err := workload.Dial(l.Client, nodes[0].Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: countsVideo})
 	return countsOf(reply.GetCounts()), err
 }

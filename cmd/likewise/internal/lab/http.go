@@ -34,13 +34,20 @@ func (l *lab) handler(token string) http.Handler {
 	})
 	mux.Handle("GET /web/{file}", http.FileServerFS(assets))
 	mux.Handle("GET /likewise.js", web.Script())
+
 	for name, handler := range map[string]http.Handler{
-		"setup": jsonHandler(l.setup), "counts": jsonHandler(l.counts), "react": jsonHandler(l.react),
-		"clicks": jsonHandler(l.clicks), "measure": jsonHandler(l.measure),
-		"routes": jsonHandler(l.routes), "fault": jsonHandler(l.setFault), "repair": jsonHandler(l.repair),
+		"setup":   jsonHandler(l.setup),
+		"counts":  jsonHandler(l.counts),
+		"react":   jsonHandler(l.react),
+		"clicks":  jsonHandler(l.clicks),
+		"measure": jsonHandler(l.measure),
+		"routes":  jsonHandler(l.routes),
+		"fault":   jsonHandler(l.setFault),
+		"repair":  jsonHandler(l.repair),
 	} {
 		mux.Handle("POST /api/"+name, requireToken(token, handler))
 	}
+
 	return loopbackOnly(mux)
 }
 
@@ -52,6 +59,7 @@ func loopbackOnly(next http.Handler) http.Handler {
 			http.Error(w, "open the Lab at 127.0.0.1 or localhost", http.StatusForbidden)
 			return
 		}
+
 		w.Header().Set("Content-Security-Policy", "default-src 'self'; img-src data:; font-src data:; frame-ancestors 'none'")
 		w.Header().Set("Cache-Control", "no-store")
 		next.ServeHTTP(w, r)
@@ -83,13 +91,16 @@ func jsonHandler[Request, Reply any](serve func(context.Context, Request) (Reply
 			http.Error(w, "invalid JSON: "+err.Error(), http.StatusBadRequest)
 			return
 		}
+
 		ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
 		defer cancel()
+
 		reply, err := serve(ctx, request)
 		if errors.Is(err, errInvalid) {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
+
 		body := map[string]any{"reply": reply}
 		if err != nil {
 			body = map[string]any{"error": err.Error()}

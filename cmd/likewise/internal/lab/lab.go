@@ -62,6 +62,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 		return err
 	}
 	defer db.Close()
+
 	l := &lab{Config: cfg, db: db}
 	var seeding sync.WaitGroup
 	seeding.Go(func() {
@@ -69,15 +70,19 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 		defer cancel()
 		_ = l.seed(ctx, countsVideo, earlierUsers) // after a failure, the count only starts lower
 	})
+
 	server := &http.Server{
-		Handler: l.handler(rand.Text()), ReadTimeout: callTimeout,
+		Handler:     l.handler(rand.Text()),
+		ReadTimeout: callTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+
 	if err = server.Serve(listener); errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}
 	seeding.Wait()
+
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	return errors.Join(err, l.cleanUp(cleanupCtx))
@@ -88,10 +93,12 @@ func (l *lab) cleanUp(ctx context.Context) error {
 	for _, panel := range []*sync.Mutex{&l.clicksMu, &l.measureMu, &l.repairMu, &l.faultMu} {
 		panel.Lock()
 	}
+
 	faultErr := l.endFault(ctx)
 	if faultErr != nil {
 		l.Restarts.Unlock()
 	}
+
 	_, err := l.reconciler().Reconcile(ctx, RepairVideo)
 	return errors.Join(faultErr, err)
 }

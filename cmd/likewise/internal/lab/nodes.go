@@ -38,22 +38,28 @@ func (c click) validate(video string) error {
 	if videoPrefix+video == RepairVideo {
 		return fmt.Errorf("%w: this video belongs to the Repair panel", errInvalid)
 	}
-	if likewisev1.Reaction_value[c.Reaction] == 0 || !validID.MatchString(video) || !validID.MatchString(c.User) || !validID.MatchString(c.Key) {
+	if likewisev1.Reaction_value[c.Reaction] == 0 ||
+		!validID.MatchString(video) || !validID.MatchString(c.User) || !validID.MatchString(c.Key) {
 		return fmt.Errorf("%w: want a reaction, and a video, user and key that match %s", errInvalid, validID)
 	}
 	return nil
 }
 
 // set calls SetReaction. It also returns the response's headers, even with an error.
-func (l *lab) set(ctx context.Context, node *cluster.Node, video storage.VideoID, c click) (*likewisev1.SetReactionResponse, http.Header, error) {
+func (l *lab) set(
+	ctx context.Context, node *cluster.Node, video storage.VideoID, c click,
+) (*likewisev1.SetReactionResponse, http.Header, error) {
 	token, err := l.Token(c.User)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
+
 	ctx, call := connect.NewClientContext(ctx)
 	call.RequestHeader().Set("Authorization", "Bearer "+token)
+
 	reply, err := workload.Dial(l.Client, node.Addr()).SetReaction(ctx, &likewisev1.SetReactionRequest{
 		VideoId: string(video), Reaction: likewisev1.Reaction(likewisev1.Reaction_value[c.Reaction]), IdempotencyKey: c.Key,
 	})
@@ -73,6 +79,7 @@ func (l *lab) entryNodes(region string) (nodes []*cluster.Node, err error) {
 	if first < 0 {
 		return nil, fmt.Errorf("%w: want one of the regions %v", errInvalid, l.Regions)
 	}
+
 	for _, name := range slices.Concat(l.Regions[first:], l.Regions[:first]) {
 		nodes = append(nodes, l.nodesOf(name)[0])
 	}

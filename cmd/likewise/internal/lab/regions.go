@@ -36,10 +36,13 @@ func (l *lab) setFault(ctx context.Context, f fault) (_ struct{}, err error) {
 	if f != (fault{}) && (!slices.Contains(l.Regions, f.Region) || !slices.Contains([]string{isolated, paused, killed}, f.Kind)) {
 		return struct{}{}, fmt.Errorf("%w: want one of the regions %v, and isolated, paused or killed", errInvalid, l.Regions)
 	}
+
 	l.faultMu.Lock()
 	defer l.faultMu.Unlock()
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout) // closing the page must not interrupt the change
 	defer cancel()
+
 	if err = l.endFault(ctx); err == nil && f != (fault{}) {
 		err = l.startFault(ctx, f)
 	}
@@ -49,6 +52,7 @@ func (l *lab) setFault(ctx context.Context, f fault) (_ struct{}, err error) {
 func (l *lab) startFault(ctx context.Context, f fault) error {
 	l.Restarts.Lock()
 	l.fault.Store(&f)
+
 	switch f.Kind {
 	case isolated:
 		return l.Isolate(ctx, f.Region)
@@ -72,11 +76,13 @@ func (l *lab) endFault(ctx context.Context) (err error) {
 	default:
 		err = l.signal(f.Region, syscall.SIGCONT)
 	}
-	if err == nil {
-		l.fault.Store(nil)
-		l.Restarts.Unlock() // the demo then restarts killed nodes
+	if err != nil {
+		return err
 	}
-	return err
+
+	l.fault.Store(nil)
+	l.Restarts.Unlock() // the demo then restarts killed nodes
+	return nil
 }
 
 func (l *lab) signal(region string, signal os.Signal) error {
@@ -99,26 +105,33 @@ type routes struct {
 // routes reads the routes of a region's first node. If that node is down, it asks the next region.
 func (l *lab) routes(ctx context.Context, req struct{ Region string }) (routes, error) {
 	nodes, err := l.entryNodes(req.Region)
+	if err != nil {
+		return routes{}, err
+	}
+
 	for _, node := range nodes {
 		if slots, err := l.readRoutes(ctx, node.OpsAddr()); err == nil {
 			return routes{l.fault.Load(), node.Name(), slots}, nil
 		}
 	}
-	return routes{Fault: l.fault.Load()}, err
+	return routes{Fault: l.fault.Load()}, nil
 }
 
 func (l *lab) readRoutes(ctx context.Context, addr string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/debug/routes", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := l.Client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	var reply routes
 	err = json.NewDecoder(resp.Body).Decode(&reply)
 	return reply.Slots, err
@@ -153,23 +166,28 @@ func (l *lab) react(ctx context.Context, req reactRequest) (reactReply, error) {
 	if err := errors.Join(err, req.validate(req.Video)); err != nil {
 		return reactReply{}, err
 	}
+
 	video := storage.VideoID(videoPrefix + req.Video)
 	reply := reactReply{Slot: slotOf(video, req.User)}
 	for _, node := range nodes {
 		start := time.Now()
 		result, header, err := l.set(ctx, node, video, req.click)
+
 		c := call{Hop: regions.Hop{Node: node.Name(), Start: start.UnixMicro(), End: time.Now().UnixMicro(), Failure: failureOf(err)}}
 		if err := json.Unmarshal([]byte("["+strings.Join(header.Values(regions.HopHeader), ",")+"]"), &c.Hops); err != nil {
 			return reactReply{}, err
 		}
 		reply.Calls = append(reply.Calls, c)
+
 		if err == nil {
-			reply.CommittedAt, reply.Counts = millis(result.GetCommittedAt().AsTime()), countsOf(result.GetCounts())
+			reply.CommittedAt = millis(result.GetCommittedAt().AsTime())
+			reply.Counts = countsOf(result.GetCounts())
 		}
 		if err == nil || !req.Failover {
 			break
 		}
 	}
+
 	return reply, nil
 }
 

@@ -28,6 +28,7 @@ func (l *lab) reconciler() reconcile.Reconciler {
 func (l *lab) repair(ctx context.Context, req struct{ Action string }) (_ repairReply, err error) {
 	l.repairMu.Lock()
 	defer l.repairMu.Unlock()
+
 	switch req.Action {
 	case "read":
 		err = l.seed(ctx, RepairVideo, repairUsers)
@@ -45,10 +46,12 @@ func (l *lab) repair(ctx context.Context, req struct{ Action string }) (_ repair
 	if err != nil {
 		return repairReply{}, err
 	}
+
 	recount, err := l.Store.Recount(ctx, RepairVideo)
 	if err != nil {
 		return repairReply{}, err
 	}
+
 	records, err := l.reconciler().Repairs(ctx, RepairVideo, reconcile.Repair{}, 3*storage.Slots) // the last three repairs, or more
 	return repairReply{recount.Stored.Likes, recount.Rows, records}, err
 }
@@ -59,6 +62,7 @@ func (l *lab) seed(ctx context.Context, video storage.VideoID, users int64) erro
 	if err != nil || recount.Rows.Likes+recount.Rows.Dislikes >= users {
 		return err
 	}
+
 	clicks := make([]click, users)
 	for i := range clicks {
 		clicks[i] = click{User: fmt.Sprint("viewer-", i), Reaction: "LIKE"}
@@ -66,6 +70,7 @@ func (l *lab) seed(ctx context.Context, video storage.VideoID, users int64) erro
 			clicks[i].Reaction = "DISLIKE"
 		}
 	}
+
 	_, err = l.setAll(ctx, video, clicks)
 	return err
 }

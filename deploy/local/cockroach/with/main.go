@@ -50,6 +50,7 @@ func run(ctx context.Context, command []string, out, progress io.Writer) int {
 		fmt.Fprintln(progress, "usage: with COMMAND, such as: with go test ./storage/sqlstore")
 		return statusUsage
 	}
+
 	status, err := runWithCluster(ctx, command, out, progress)
 	if err != nil {
 		fmt.Fprintf(progress, "\nNOT RUN on CockroachDB: %s\n%v\n", strings.Join(command, " "), err)
@@ -64,8 +65,10 @@ const closeTimeout = 30 * time.Second
 
 func runWithCluster(ctx context.Context, command []string, out, progress io.Writer) (status int, err error) {
 	options := cockroach.FromEnvironment()
-	options.Regions, options.NodesPerRegion = []string{"eu", "us", "ap"}, 1
+	options.Regions = []string{"eu", "us", "ap"}
+	options.NodesPerRegion = 1
 	options.Progress = func(line string) { fmt.Fprintln(progress, line) }
+
 	cluster, err := cockroach.Start(ctx, options)
 	if err != nil {
 		return 0, err
@@ -75,11 +78,13 @@ func runWithCluster(ctx context.Context, command []string, out, progress io.Writ
 		defer cancel()
 		err = errors.Join(err, cluster.Close(closing))
 	}()
+
 	dir, err := os.MkdirTemp("", "likewise-report-")
 	if err != nil {
 		return 0, fmt.Errorf("creating a temporary folder: %w", err)
 	}
 	defer os.RemoveAll(dir)
+
 	skippedFile := filepath.Join(dir, "not-run")
 	status, err = execute(ctx, command, out, progress,
 		"LIKEWISE_TEST_DATABASE=cockroach",
@@ -95,10 +100,12 @@ func runWithCluster(ctx context.Context, command []string, out, progress io.Writ
 // ends, execute sends the child SIGINT instead of SIGKILL, so that the child can clean up.
 func execute(ctx context.Context, command []string, out, progress io.Writer, env ...string) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running the user's command is this program's purpose
-	cmd.Stdout, cmd.Stderr = out, progress
+	cmd.Stdout = out
+	cmd.Stderr = progress
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = closeTimeout
+
 	err := cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		if exit.ExitCode() < 0 { // a signal killed the command
@@ -113,10 +120,12 @@ func execute(ctx context.Context, command []string, out, progress io.Writer, env
 // they need PostgreSQL. The file at the path skippedFile has one line for each such test.
 func report(out io.Writer, database, skippedFile string) {
 	fmt.Fprintf(out, "\nThe database of this run: %s\n", database)
+
 	text, err := os.ReadFile(skippedFile)
 	if err != nil {
 		return // no test was skipped
 	}
+
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	fmt.Fprintf(out, "Skipped, because they test PostgreSQL only (%d):\n", len(lines))
 	for _, line := range lines {

@@ -40,6 +40,7 @@ func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 		d := storage.Transition(e.From, e.To)
 		batch.Queue(blindSQL, string(e.Video), d.Likes, d.Dislikes)
 	}
+
 	if err := pool.SendBatch(ctx, batch).Close(); err != nil {
 		return fmt.Errorf("adding blindly: %w", err)
 	}
@@ -60,6 +61,7 @@ func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event)
 			seen[e.Video] = true
 			now = append(now, e)
 		}
+
 		if err := readThenWrite(ctx, pool, now); err != nil {
 			return err
 		}
@@ -73,6 +75,7 @@ func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event)
 func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	// Lock rows in one order, so that concurrent workers do not deadlock.
 	slices.SortFunc(events, func(a, b Event) int { return strings.Compare(string(a.Video), string(b.Video)) })
+
 	tallies := make([]storage.Tally, len(events)) // zero for a video without a row
 	reads := &pgx.Batch{}
 	for i, e := range events {
@@ -84,6 +87,7 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	if err := pool.SendBatch(ctx, reads).Close(); err != nil {
 		return fmt.Errorf("reading counts: %w", err)
 	}
+
 	writes := &pgx.Batch{}
 	for i, e := range events {
 		d := storage.Transition(e.From, e.To)
@@ -92,6 +96,7 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	if err := pool.SendBatch(ctx, writes).Close(); err != nil {
 		return fmt.Errorf("writing counts: %w", err)
 	}
+
 	return nil
 }
 

@@ -62,13 +62,17 @@ func OpenFeeder(ctx context.Context, cfg FeederConfig) (*Feeder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the naive counters: %w", err)
 	}
+
 	if _, err := pool.Exec(ctx, schemaSQL, pgx.QueryExecModeSimpleProtocol); err != nil {
 		pool.Close()
 		return nil, fmt.Errorf("creating the naive counters' tables: %w", err)
 	}
+
 	return &Feeder{
-		pool: pool, workers: cfg.Workers,
-		blind: make(chan Event, cfg.Queue), rtw: make(chan Event, cfg.Queue),
+		pool:    pool,
+		workers: cfg.Workers,
+		blind:   make(chan Event, cfg.Queue),
+		rtw:     make(chan Event, cfg.Queue),
 		stopped: make(chan struct{}),
 	}, nil
 }
@@ -78,6 +82,7 @@ func openPool(ctx context.Context, cfg FeederConfig) (*pgxpool.Pool, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pc.MaxConns = int32(cfg.Workers) + 2 //nolint:gosec // small
 	pc.ConnConfig.RuntimeParams["synchronous_commit"] = "off"
 	pc.ConnConfig.RuntimeParams["application_name"] = "likewise-naive"
@@ -91,6 +96,7 @@ func (f *Feeder) Close() { f.pool.Close() }
 // early at the first error or when ctx ends.
 func (f *Feeder) Run(ctx context.Context) error {
 	defer close(f.stopped)
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return f.drain(ctx, f.blind, applyBlind) })
 	for range f.workers {
@@ -156,16 +162,20 @@ func (f *Feeder) Feed(ctx context.Context, e Event) error {
 	if storage.Transition(e.From, e.To) == (storage.Tally{}) {
 		return nil
 	}
+
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	if f.finished {
 		return ErrFinished
 	}
+
 	for _, queue := range []chan<- Event{f.blind, f.rtw} {
 		if err := f.enqueue(ctx, queue, e); err != nil {
 			return err
 		}
 	}
+
 	f.fed.Add(1)
 	return nil
 }
@@ -185,6 +195,7 @@ func (f *Feeder) enqueue(ctx context.Context, queue chan<- Event, e Event) error
 func (f *Feeder) Finish() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if !f.finished {
 		f.finished = true
 		close(f.blind)
@@ -211,6 +222,7 @@ func (f *Feeder) counts(ctx context.Context, query string) (map[storage.VideoID]
 	if err != nil {
 		return nil, fmt.Errorf("reading the naive counts: %w", err)
 	}
+
 	tallies := make(map[storage.VideoID]storage.Tally)
 	var video storage.VideoID
 	var t storage.Tally

@@ -23,6 +23,7 @@ func OpenLab(ctx context.Context, url string) (*LabDB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the Lab's database: %w", err)
 	}
+
 	for _, table := range []string{
 		`lab_counts (video_id TEXT PRIMARY KEY, blind INT8 NOT NULL, read_write INT8 NOT NULL)`,
 		`lab_toggles (video_id TEXT, user_id TEXT, liked BOOL NOT NULL, PRIMARY KEY (video_id, user_id))`,
@@ -32,6 +33,7 @@ func OpenLab(ctx context.Context, url string) (*LabDB, error) {
 			return nil, fmt.Errorf("create the Lab's tables: %w", err)
 		}
 	}
+
 	return &LabDB{pool}, nil
 }
 
@@ -50,10 +52,12 @@ type LabEffect struct {
 
 const (
 	labBlindSQL  = `INSERT INTO lab_counts AS c VALUES ($1, 1, 0) ON CONFLICT (video_id) DO UPDATE SET blind = c.blind + 1 RETURNING blind`
-	labToggleSQL = `INSERT INTO lab_toggles AS t VALUES ($1, $2, true) ON CONFLICT (video_id, user_id) DO UPDATE SET liked = NOT t.liked RETURNING liked`
+	labToggleSQL = `INSERT INTO lab_toggles AS t VALUES ($1, $2, true)
+		ON CONFLICT (video_id, user_id) DO UPDATE SET liked = NOT t.liked RETURNING liked`
 	labReadSQL   = `SELECT read_write FROM lab_counts WHERE video_id = $1`
 	labWriteSQL  = `UPDATE lab_counts SET read_write = $2 WHERE video_id = $1`
-	labCountsSQL = `SELECT coalesce(max(blind), 0), (SELECT count(*) FROM lab_toggles WHERE video_id = $1 AND liked), coalesce(max(read_write), 0)
+	labCountsSQL = `
+		SELECT coalesce(max(blind), 0), (SELECT count(*) FROM lab_toggles WHERE video_id = $1 AND liked), coalesce(max(read_write), 0)
   FROM lab_counts WHERE video_id = $1`
 )
 
@@ -70,6 +74,7 @@ func (db *LabDB) Like(ctx context.Context, video storage.VideoID, users []string
 	if err := db.pool.SendBatch(ctx, &reads).Close(); err != nil {
 		return nil, err
 	}
+
 	for _, effect := range effects {
 		writes.Queue(labWriteSQL, video, effect.Read+1)
 	}
@@ -92,7 +97,8 @@ func (db *LabDB) Counts(ctx context.Context, video storage.VideoID) (c LabCounts
 // AddToCount changes a video's first counter shard without changing a reaction, so the count becomes wrong.
 func (db *LabDB) AddToCount(ctx context.Context, video storage.VideoID, likes int64) error {
 	tag, err := db.pool.Exec(ctx, `UPDATE counter_shards SET likes = likes + $2, rev = rev + 1
- WHERE video_id = $1 AND likes + $2 >= 0 AND counter_slot = (SELECT min(counter_slot) FROM counter_shards WHERE video_id = $1)`, video, likes)
+		WHERE video_id = $1 AND likes + $2 >= 0
+		AND counter_slot = (SELECT min(counter_slot) FROM counter_shards WHERE video_id = $1)`, video, likes)
 	if err == nil && tag.RowsAffected() == 0 {
 		return errors.New("the count cannot change further until the next check")
 	}
