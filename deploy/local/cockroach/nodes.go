@@ -104,7 +104,7 @@ func (s *Server) awaitRegions(ctx context.Context) error {
 	})
 }
 
-// retry calls the function [attempt] until it succeeds, a cockroach process exits, or ctx ends. The parameter [step] is
+// retry calls the function attempt until it succeeds, a cockroach process exits, or ctx ends. The parameter step is
 // the prefix of the returned error.
 func (s *Server) retry(ctx context.Context, step string, attempt func() error) error {
 	var last error

@@ -88,7 +88,7 @@ func getCounts(ctx context.Context, n node, req *countRequest) (map[storage.Vide
 	return counts, err
 }
 
-// withCounts returns a copy of the parameter [read], with the video and its counts filled in. If counts is nil, the
+// withCounts returns a copy of the parameter read, with the video and its counts filled in. If counts is nil, the
 // copy has the outcome Failed.
 func (c *client) withCounts(read CountRead, video storage.VideoID, counts *likewisev1.Counts) CountRead {
 	read.Video = video

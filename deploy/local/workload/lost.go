@@ -8,7 +8,7 @@ import (
 )
 
 // Lost detects lost writes. It compares each key's final state with the results of the operations in ops, and returns
-// one message for each key where they contradict each other. The parameter [final] holds the final states. Get them
+// one message for each key where they contradict each other. The parameter final holds the final states. Get them
 // from [History.ReadBack], once no delayed write can take effect any more.
 //
 // Normally a key's final reaction and version must equal the acknowledged result with the highest version. A Set with

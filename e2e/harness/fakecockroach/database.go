@@ -31,15 +31,18 @@ const metadataLock = 20251130
 func (s *Server) withAdminConn(ctx context.Context, database string, work func(*pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
+
 	conn, err := s.acquire(ctx, database)
 	if err != nil {
 		return err
 	}
+
 	err = work(conn)
 	if _, fromServer := errors.AsType[*pgconn.PgError](err); err != nil && !fromServer {
 		_ = conn.Close(ctx) // the connection's state is unknown
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle[database] = append(s.idle[database], conn)
@@ -55,6 +58,7 @@ func (s *Server) acquire(ctx context.Context, database string) (*pgx.Conn, error
 		return conn, nil
 	}
 	s.mu.Unlock()
+
 	cfg, err := pgx.ParseConfig(s.upstream)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
@@ -68,6 +72,7 @@ func (s *Server) ensureMetadata(ctx context.Context, database string) error {
 	if _, done := s.hasMetadata.Load(database); done {
 		return nil
 	}
+
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(metadataLock)); err != nil {
@@ -77,6 +82,7 @@ func (s *Server) ensureMetadata(ctx context.Context, database string) error {
 			return err
 		})
 	})
+
 	if err == nil {
 		s.hasMetadata.Store(database, true)
 	}
@@ -99,8 +105,10 @@ func (s *Server) databaseRewrites() []rewrite {
 			return nil
 		}
 	}
+
 	return []rewrite{
-		whole(`CREATE DATABASE (IF NOT EXISTS )?`+namePattern+`(?: PRIMARY REGION `+namePattern+`)?(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, run("CREATE DATABASE", s.createDatabase)),
+		whole(`CREATE DATABASE (IF NOT EXISTS )?`+namePattern+`(?: PRIMARY REGION `+namePattern+`)?`+
+			`(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, run("CREATE DATABASE", s.createDatabase)),
 		whole(`ALTER DATABASE `+namePattern+` SET PRIMARY REGION `+namePattern, run("ALTER DATABASE", s.setPrimary)),
 		whole(`ALTER DATABASE `+namePattern+` ADD REGION IF NOT EXISTS `+namePattern, run("ALTER DATABASE", s.addRegion)),
 		whole(`ALTER DATABASE `+namePattern+` SURVIVE (REGION|ZONE) FAILURE`, run("ALTER DATABASE", s.survive)),
@@ -108,7 +116,8 @@ func (s *Server) databaseRewrites() []rewrite {
 }
 
 func (s *Server) createDatabase(ctx context.Context, match []string) *refusal {
-	database, listed := identifier(match[2]), identifiers(match[4])
+	database := identifier(match[2])
+	listed := identifiers(match[4])
 	want := regionConfig{regions: listed, survive: strings.ToLower(match[5])}
 	if match[3] != "" {
 		want.primary = identifier(match[3])
@@ -119,6 +128,7 @@ func (s *Server) createDatabase(ctx context.Context, match []string) *refusal {
 	if r := s.checkRegions(want); r != nil {
 		return r
 	}
+
 	err := s.withAdminConn(ctx, maintenanceDatabase, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{database}.Sanitize())
 		return err
@@ -126,6 +136,7 @@ func (s *Server) createDatabase(ctx context.Context, match []string) *refusal {
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && match[1] != "" {
 		return nil // the existing database stays unchanged
 	}
+
 	if err == nil {
 		err = s.ensureMetadata(ctx, database)
 	}
@@ -148,6 +159,7 @@ func (s *Server) checkRegions(want regionConfig) *refusal {
 	case firstDuplicate(want.regions) != "":
 		return refuse("42602", "region %q defined multiple times", firstDuplicate(want.regions))
 	}
+
 	for _, region := range want.regions {
 		if !slices.Contains(s.options.Regions, region) {
 			return refuse("42602", "region %q does not exist; valid regions: %s", region, strings.Join(s.options.Regions, ", "))
@@ -164,6 +176,7 @@ func (r regionConfig) store(ctx context.Context, conn *pgx.Conn) error {
 		quoted[i] = literal(region)
 	}
 	r.survive = cmp.Or(r.survive, "zone")
+
 	batch := &pgx.Batch{}
 	batch.Queue("CREATE TYPE public.crdb_internal_region AS ENUM (" + strings.Join(quoted, ", ") + ")")
 	batch.Queue("INSERT INTO emulated.regions (region, is_primary) SELECT r, r = $2 FROM unnest($1::TEXT[]) AS r", r.regions, r.primary)
@@ -177,6 +190,7 @@ func (s *Server) withRegions(ctx context.Context, database, operation string, wo
 	if err := s.ensureMetadata(ctx, database); err != nil {
 		return refuse(noDatabase, "database %q does not exist: %v", database, err)
 	}
+
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		var current regionConfig
 		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), ''),
@@ -184,6 +198,7 @@ func (s *Server) withRegions(ctx context.Context, database, operation string, wo
 		if err != nil {
 			return err
 		}
+
 		refused = work(conn, current)
 		return nil
 	})
@@ -203,9 +218,11 @@ func (s *Server) setPrimary(ctx context.Context, match []string) *refusal {
 			}
 			return asRefusal("set primary region", want.store(ctx, conn))
 		}
+
 		if !slices.Contains(current.regions, region) {
 			return refuse("42602", "region %q has not been added to the database", region)
 		}
+
 		_, err := conn.Exec(ctx, "UPDATE emulated.regions SET is_primary = region = $1", region)
 		return asRefusal("set primary region", err)
 	})
@@ -220,9 +237,11 @@ func (s *Server) addRegion(ctx context.Context, match []string) *refusal {
 		case slices.Contains(current.regions, region):
 			return nil
 		}
+
 		if r := s.checkRegions(regionConfig{primary: region, regions: []string{region}}); r != nil {
 			return r
 		}
+
 		_, err := conn.Exec(ctx, "ALTER TYPE public.crdb_internal_region ADD VALUE IF NOT EXISTS "+literal(region))
 		if err == nil {
 			_, err = conn.Exec(ctx, "INSERT INTO emulated.regions (region, is_primary) VALUES ($1, false)", region)
@@ -237,10 +256,12 @@ func (s *Server) survive(ctx context.Context, match []string) *refusal {
 		if current.primary == "" {
 			return refuse("42602", "database must have associated regions before a survival goal can be set")
 		}
+
 		current.survive = goal
 		if r := s.checkRegions(current); r != nil {
 			return r
 		}
+
 		_, err := conn.Exec(ctx, "UPDATE emulated.goals SET survive = $1", goal)
 		return asRefusal("survive", err)
 	})
@@ -262,11 +283,14 @@ type showQuery struct {
 func (s *Server) showQueries() []showQuery {
 	return []showQuery{
 		{pattern: `SHOW REGIONS FROM CLUSTER`, sql: s.clusterRegions()},
-		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
+		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database,
+			region, is_primary AS "primary", '{}'::TEXT[] AS zones
 				FROM emulated.regions ORDER BY is_primary DESC, region`},
-		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals`},
+		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, survive AS survival_goal
+			FROM emulated.goals`},
 		// The emulator runs no background jobs, not even for schema changes, so SHOW JOBS never lists a running job.
-		{pattern: `SHOW JOBS`, sql: `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
+		{pattern: `SHOW JOBS`, sql: `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description,
+			''::TEXT AS user_name, ''::TEXT AS status,
 				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`},
 		{pattern: `SHOW TABLES`, sql: `SELECT t.table_schema::TEXT AS schema_name, t.table_name::TEXT AS table_name, 'table'::TEXT AS type,
 				l.locality || CASE WHEN l.region_column <> '' AND l.locality = 'REGIONAL BY ROW' THEN ' AS ' || l.region_column ELSE '' END AS locality

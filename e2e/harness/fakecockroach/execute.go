@@ -36,6 +36,7 @@ func (s simple) forward(st *statement) (result, error) {
 	if err := s.sess.backend.Flush(); err != nil {
 		return result{}, err
 	}
+
 	ready := 0
 	r, err := s.sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
 		m, ok := reply.(*pgproto3.ReadyForQuery)
@@ -45,6 +46,7 @@ func (s simple) forward(st *statement) (result, error) {
 		}
 		return ok
 	})
+
 	if err == nil {
 		s.sess.out = s.sess.out[:ready]
 	}
@@ -61,6 +63,7 @@ func (s simple) fail(r *refusal, st *statement) error {
 	if _, err := s.forward(abort); err != nil {
 		return err
 	}
+
 	s.sess.out = r.encode(s.sess.out[:mark])
 	if r.severity == "FATAL" {
 		return errors.Join(s.sess.flush(), errDisconnected)
@@ -81,6 +84,7 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	if err != nil {
 		return err
 	}
+
 	status := byte('I')
 	switch {
 	case sess.tx.open && sess.tx.failed:
@@ -88,6 +92,7 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	case sess.tx.open:
 		status = 'T'
 	}
+
 	sess.endRoundTrip(status)
 	sess.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	return sess.flush()
@@ -99,6 +104,7 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 	if sess.gateway.isDraining() && !sess.tx.open {
 		return proto.fail(fatal(draining, "server is shutting down"), st)
 	}
+
 	sess.executed = append(sess.executed, st.sent)
 	active := sess.gateway.matchRule(st.sent)
 	if active != nil && !active.rule.Applied {
@@ -106,6 +112,7 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 			return err
 		}
 	}
+
 	if refused := sess.checkState(st); refused != nil {
 		sess.gateway.recordRefusal(refused, st.sent)
 		return proto.fail(refused, st)
@@ -113,17 +120,20 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 	if refused, err := sess.awaitAsOf(ctx, st); refused != nil || err != nil {
 		return sess.failOrReturn(refused, err, st, proto)
 	}
+
 	if st.do != nil && !sess.tx.failed {
 		if refused := st.do(ctx, sess); refused != nil {
 			return proto.fail(refused, st)
 		}
 	}
+
 	mark := len(sess.out)
 	r, err := proto.forward(st)
 	if err != nil {
 		return err
 	}
 	sess.trackTransaction(st, r)
+
 	refused := sess.checkWriteRules(ctx, st, r)
 	if refused != nil {
 		sess.gateway.recordRefusal(refused, st.sent)
@@ -135,6 +145,7 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 		sess.out = sess.out[:mark]
 		return proto.fail(refused, st)
 	}
+
 	if active != nil && active.rule.Applied {
 		return sess.injectAfter(ctx, active, st, proto, mark)
 	}
@@ -156,6 +167,7 @@ func (sess *session) checkState(st *statement) *refusal {
 	if refused := sess.checkDatabaseExists(st); refused != nil {
 		return refused
 	}
+
 	switch {
 	case st.kind == begin && sess.tx.open:
 		return refuse(activeTransaction, "there is already a transaction in progress")
@@ -190,6 +202,7 @@ func (sess *session) checkWriteRules(ctx context.Context, st *statement, r resul
 	if r.failed || !sess.tx.open {
 		return nil
 	}
+
 	if st.locks && slices.Contains(st.reads, "slots") {
 		for _, slot := range r.lockedKeys {
 			sess.tx.lockedSlots[string(slot)] = true
@@ -198,6 +211,7 @@ func (sess *session) checkWriteRules(ctx context.Context, st *statement, r resul
 			return refuse(likewiseRule, "a transaction locks %d slots: the limit on CockroachDB is one", len(sess.tx.lockedSlots))
 		}
 	}
+
 	for _, table := range st.writes {
 		locality, err := sess.gateway.localityOf(ctx, sess.database, table)
 		switch {
@@ -210,7 +224,8 @@ func (sess *session) checkWriteRules(ctx context.Context, st *statement, r resul
 		}
 	}
 	if sess.tx.global != "" && sess.tx.regional != "" {
-		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is regional: CockroachDB would delay the commit", sess.tx.global, sess.tx.regional)
+		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is regional: CockroachDB would delay the commit",
+			sess.tx.global, sess.tx.regional)
 	}
 	return nil
 }
@@ -222,6 +237,7 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 			return tables[table], nil
 		}
 	}
+
 	tables := map[string]string{}
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, "SELECT table_name, locality FROM emulated.localities") // ForEachRow returns the error
@@ -232,6 +248,7 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 		})
 		return err
 	})
+
 	s.localities.Store(database, tables)
 	return tables[table], err
 }
@@ -242,6 +259,7 @@ func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r re
 	if !sess.databaseMissing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
 		return nil
 	}
+
 	cfg := sess.cfg.Copy()
 	cfg.Database = sess.database
 	backend, err := connect(ctx, cfg)
@@ -251,7 +269,10 @@ func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r re
 	if err != nil {
 		return err
 	}
+
 	_ = sess.backendConn.Close()
-	sess.backendConn, sess.backend, sess.databaseMissing = backend.Conn, backend.Frontend, false
+	sess.backendConn = backend.Conn
+	sess.backend = backend.Frontend
+	sess.databaseMissing = false
 	return nil
 }

@@ -87,9 +87,14 @@ type ActiveRule struct {
 func (s *Server) Inject(r Rule) *ActiveRule {
 	r.Times = cmp.Or(r.Times, 1)
 	active := &ActiveRule{
-		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, remaining: r.Times,
-		triggered: make(chan struct{}), healed: make(chan struct{}),
+		rule:      r,
+		pattern:   regexp.MustCompile(r.On),
+		skip:      r.Skip,
+		remaining: r.Times,
+		triggered: make(chan struct{}),
+		healed:    make(chan struct{}),
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rules = append(s.rules, active)
@@ -110,6 +115,7 @@ func (active *ActiveRule) Triggered() <-chan struct{} { return active.triggered 
 func (active *ActiveRule) Heal() {
 	active.mu.Lock()
 	defer active.mu.Unlock()
+
 	if !active.ended {
 		active.ended = true
 		close(active.healed)
@@ -121,6 +127,7 @@ func (active *ActiveRule) Heal() {
 func (active *ActiveRule) fires(sent string) bool {
 	active.mu.Lock()
 	defer active.mu.Unlock()
+
 	switch {
 	case active.ended || active.remaining == 0 || !active.pattern.MatchString(sent):
 		return false
@@ -128,8 +135,10 @@ func (active *ActiveRule) fires(sent string) bool {
 		active.skip--
 		return false
 	}
+
 	active.remaining--
-	if active.hits++; active.hits == 1 {
+	active.hits++
+	if active.hits == 1 {
 		close(active.triggered)
 	}
 	return true
@@ -140,6 +149,7 @@ func (active *ActiveRule) fires(sent string) bool {
 func (s *Server) matchRule(sent string) *ActiveRule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.sent = append(s.sent, sent)
 	for _, active := range s.rules {
 		if active.fires(sent) {
@@ -160,11 +170,13 @@ func (s *Server) Reply(pattern string, columns []string, rows ...[]string) {
 		}
 		values[i] = "(" + strings.Join(cells, ", ") + ")"
 	}
+
 	quoted := make([]string, len(columns))
 	for i, column := range columns {
 		quoted[i] = `"` + column + `"`
 	}
 	sql := "SELECT * FROM (VALUES " + strings.Join(values, ", ") + ") AS r (" + strings.Join(quoted, ", ") + ")"
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replies = append(s.replies, reply{pattern: regexp.MustCompile(pattern), sql: sql})
@@ -182,6 +194,7 @@ type reply struct {
 func (s *Server) stubbedSQL(sent string) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, r := range s.replies {
 		if r.pattern.MatchString(sent) {
 			return r.sql, true
@@ -190,7 +203,7 @@ func (s *Server) stubbedSQL(sent string) (string, bool) {
 	return "", false
 }
 
-// injectBefore injects a rule's fault before a statement runs. If the result [ended] is true, the fault has failed
+// injectBefore injects a rule's fault before a statement runs. If the result ended is true, the fault has failed
 // the statement or ended the connection, and the caller must not run the statement.
 func (sess *session) injectBefore(ctx context.Context, active *ActiveRule, st *statement, proto protocol) (ended bool, err error) {
 	switch fault := active.rule.Do; fault.kind {
@@ -237,12 +250,14 @@ func (sess *session) disconnect(fault Fault) error {
 func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
 	gone, stop := sess.watchDisconnect()
 	defer stop()
+
 	var timeout <-chan time.Time
 	if sess.timeout > 0 {
 		timer := time.NewTimer(sess.timeout)
 		defer timer.Stop()
 		timeout = timer.C
 	}
+
 	select {
 	case <-release:
 		return nil, nil
@@ -258,7 +273,8 @@ func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refus
 // watchDisconnect returns a channel that is closed when the client disconnects, and a function that stops watching.
 // It only peeks at the connection, so the session can still read the client's messages.
 func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
-	disconnected, ended := make(chan struct{}), make(chan struct{})
+	disconnected := make(chan struct{})
+	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		for {
@@ -272,6 +288,7 @@ func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
 			return
 		}
 	}()
+
 	return disconnected, func() {
 		_ = sess.conn.SetReadDeadline(time.Now())
 		<-ended

@@ -16,6 +16,7 @@ func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, er
 	if st.asOf == "" || sess.tx.failed {
 		return nil, nil
 	}
+
 	now := time.Now()
 	at, ok := sess.gateway.parseAsOf(st.asOf, now)
 	switch {
@@ -24,6 +25,7 @@ func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, er
 	case at.After(now):
 		return refuse("22023", "AS OF SYSTEM TIME: cannot specify timestamp in the future"), nil
 	}
+
 	ttl, err := sess.gateway.ttlOf(ctx, sess.database, st.reads)
 	if err != nil {
 		return nil, err
@@ -31,6 +33,7 @@ func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, er
 	if at.Before(now.Add(-ttl)) {
 		return refuse(uncategorised, "batch timestamp %s must be after replica GC threshold", at), nil
 	}
+
 	for {
 		canServe, change := sess.gateway.canServe(at)
 		if canServe {
@@ -47,6 +50,7 @@ func (s *Server) parseAsOf(text string, now time.Time) (time.Time, bool) {
 	if strings.EqualFold(text, "follower_read_timestamp()") {
 		return now.Add(-s.options.Staleness), true
 	}
+
 	at, err := time.Parse("2006-01-02 15:04:05-07:00", strings.Trim(text, "'"))
 	return at, err == nil
 }
@@ -60,9 +64,11 @@ func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (t
 			return ttl, nil
 		}
 	}
+
 	ttl := defaultTTL
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
-		rows, _ := conn.Query(ctx, "SELECT value FROM emulated.zones WHERE variable = 'gc.ttlseconds' AND table_name = ANY ($1)", tables) // ForEachRow returns the error
+		const query = "SELECT value FROM emulated.zones WHERE variable = 'gc.ttlseconds' AND table_name = ANY ($1)"
+		rows, _ := conn.Query(ctx, query, tables) // ForEachRow returns the error
 		var value string
 		_, err := pgx.ForEachRow(rows, []any{&value}, func() error {
 			seconds, err := strconv.Atoi(value)
@@ -71,6 +77,7 @@ func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (t
 		})
 		return err
 	})
+
 	if err == nil {
 		s.ttls.Store(key, ttl)
 	}

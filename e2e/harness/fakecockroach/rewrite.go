@@ -37,7 +37,8 @@ const namePattern = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
 func (s *Server) statementRewrites() []rewrite {
 	return slices.Concat(s.databaseRewrites(), s.tableRewrites(), s.showRewrites(), []rewrite{
 		whole(`SELECT version\(\)`, s.version),
-		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,| AS OF SYSTEM TIME follower_read_timestamp\(\))*`, s.begin),
+		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,| AS OF SYSTEM TIME follower_read_timestamp\(\))*`,
+			s.begin),
 		whole(`SHOW COMMIT TIMESTAMP`, commitTimestamp),
 		whole(`SHOW CLUSTER SETTING ([a-z0-9_.]+)`, s.showSetting),
 		whole(`SET CLUSTER SETTING ([a-z0-9_.]+) = (.+)`, s.setSetting),
@@ -92,6 +93,7 @@ func (s *Server) showSetting(st *statement, match []string) *refusal {
 	if !ok {
 		return refuseExpected(unknownObject, "unknown setting: %q", match[1])
 	}
+
 	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
 		literal(match[1]), literal(setting.value), setting.sqlType, match[1])
 	return nil
@@ -115,9 +117,11 @@ func setVariable(st *statement, match []string) *refusal {
 			return nil
 		}
 	}
+
 	switch {
 	case strings.EqualFold(match[1], "database"):
-		st.sql, st.tag = noopSQL, "SET"
+		st.sql = noopSQL
+		st.tag = "SET"
 		st.do = func(_ context.Context, sess *session) *refusal {
 			if database := identifier(match[2]); database != sess.database {
 				return refuse(notSupported, "SET database to a database other than the connection's, %q, is not emulated", sess.database)
@@ -139,7 +143,8 @@ func showVariable(st *statement, match []string) *refusal {
 
 // systemPrivilege turns GRANT SYSTEM into a no-op. In the emulation, every role has all system privileges.
 func systemPrivilege(st *statement, _ []string) *refusal {
-	st.sql, st.tag = noopSQL, "GRANT"
+	st.sql = noopSQL
+	st.tag = "GRANT"
 	return nil
 }
 
@@ -159,6 +164,7 @@ func lookupJoin(st *statement, _ []string) *refusal {
 func (s *Server) asOf(st *statement, _ []string) *refusal {
 	at := asOfPattern.FindStringSubmatch(st.sql)
 	st.asOf = at[1]
+
 	var readTime string
 	switch {
 	case strings.EqualFold(at[1], "follower_read_timestamp()"):
@@ -168,6 +174,7 @@ func (s *Server) asOf(st *statement, _ []string) *refusal {
 	default:
 		return refuse(notSupported, "AS OF SYSTEM TIME %s is not emulated", at[1])
 	}
+
 	st.sql = nowPattern.ReplaceAllString(asOfPattern.ReplaceAllString(st.sql, ""), readTime)
 	return nil
 }
@@ -178,8 +185,10 @@ func regionColumns(st *statement, _ []string) *refusal {
 	if st.kind != ddl {
 		return nil
 	}
+
 	computed := regexp.MustCompile(`(?i)(crdb_internal_region NOT NULL) (?:GENERATED ALWAYS )?AS \(\s?(.*?)\s?\) STORED`)
 	quoted := regexp.MustCompile(`'[^']*'`)
+
 	st.sql = computed.ReplaceAllStringFunc(st.sql, func(column string) string {
 		part := computed.FindStringSubmatch(column)
 		typed := quoted.ReplaceAllStringFunc(part[2], func(region string) string { return region + "::crdb_internal_region" })

@@ -81,17 +81,25 @@ func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 	if _, err := url.Parse(upstream); err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
 	}
+
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("listening for CockroachDB clients: %w", err)
 	}
+
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{
-		upstream: upstream, options: o.withDefaults(), listener: listener, stop: stop,
-		conns: map[net.Conn]struct{}{}, idle: map[string][]*pgx.Conn{}, thawed: make(chan struct{}),
+		upstream: upstream,
+		options:  o.withDefaults(),
+		listener: listener,
+		stop:     stop,
+		conns:    map[net.Conn]struct{}{},
+		idle:     map[string][]*pgx.Conn{},
+		thawed:   make(chan struct{}),
 	}
 	s.rewrites = s.statementRewrites()
+
 	s.running.Go(func() { s.accept(life) })
 	return s, nil
 }
@@ -105,7 +113,10 @@ func (s *Server) URL(database string) string {
 	if err != nil {
 		return "" // unreachable: New has validated the URL
 	}
-	u.Host, u.Path, u.RawQuery = s.Addr(), "/"+database, "sslmode=disable"
+
+	u.Host = s.Addr()
+	u.Path = "/" + database
+	u.RawQuery = "sslmode=disable"
 	return u.String()
 }
 
@@ -120,8 +131,10 @@ func (s *Server) Close() error {
 		_ = conn.Close()
 	}
 	s.mu.Unlock()
+
 	s.running.Wait()
 	s.closeIdle()
+
 	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}
@@ -131,6 +144,7 @@ func (s *Server) Close() error {
 func (s *Server) closeIdle() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+
 	for _, conns := range s.idle {
 		for _, conn := range conns {
 			_ = conn.Close(ctx) // the test may have dropped the database
@@ -157,8 +171,10 @@ func (s *Server) isDraining() bool {
 func (s *Server) Freeze() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.frozen.IsZero() {
-		s.frozen, s.thawed = time.Now().Add(-s.options.Staleness), make(chan struct{})
+		s.frozen = time.Now().Add(-s.options.Staleness)
+		s.thawed = make(chan struct{})
 	}
 }
 
@@ -166,6 +182,7 @@ func (s *Server) Freeze() {
 func (s *Server) Thaw() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if !s.frozen.IsZero() {
 		s.frozen = time.Time{}
 		close(s.thawed)
@@ -214,6 +231,7 @@ func (s *Server) recordRefusal(r *refusal, sent string) {
 	if r.expected {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refusals = append(s.refusals, strings.Join([]string{r.code, r.message, sent}, ": "))
@@ -234,6 +252,7 @@ func (s *Server) accept(ctx context.Context) {
 		if err != nil {
 			return // a loopback listener fails only when it is closed
 		}
+
 		s.running.Go(func() {
 			defer conn.Close()
 			if s.track(conn) {

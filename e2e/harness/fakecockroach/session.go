@@ -45,10 +45,19 @@ type transaction struct {
 	regional    string          // a REGIONAL table that the transaction has written
 }
 
-func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, backend *pgconn.HijackedConn, cfg *pgconn.Config, database string) *session {
+func newSession(
+	s *Server, conn net.Conn, client *pgproto3.Backend, backend *pgconn.HijackedConn, cfg *pgconn.Config, database string,
+) *session {
 	return &session{
-		gateway: s, conn: conn, client: client, backendConn: backend.Conn, backend: backend.Frontend, cfg: cfg, database: database,
-		prepared: map[string]*statement{}, portals: map[string]*statement{},
+		gateway:     s,
+		conn:        conn,
+		client:      client,
+		backendConn: backend.Conn,
+		backend:     backend.Frontend,
+		cfg:         cfg,
+		database:    database,
+		prepared:    map[string]*statement{},
+		portals:     map[string]*statement{},
 	}
 }
 
@@ -65,6 +74,7 @@ func (sess *session) finishStartup(backend *pgconn.HijackedConn) error {
 			sess.send(&pgproto3.ParameterStatus{Name: status, Value: value})
 		}
 	}
+
 	sess.send(&pgproto3.ParameterStatus{Name: "server_version", Value: "13.0.0"})
 	sess.send(&pgproto3.ParameterStatus{Name: "crdb_version", Value: Version})
 	sess.send(&pgproto3.BackendKeyData{ProcessID: backend.PID, SecretKey: backend.SecretKey})
@@ -95,6 +105,7 @@ func (sess *session) run(ctx context.Context) {
 		if _, sync := msg.(*pgproto3.Sync); sess.skipUntilSync && !sync {
 			continue
 		}
+
 		if err := sess.handle(ctx, msg); err != nil {
 			if !errors.Is(err, errDisconnected) {
 				_ = sess.flush()
@@ -144,6 +155,7 @@ func (sess *session) parse(m *pgproto3.Parse) error {
 	if refused := sess.checkDatabaseExists(st); refused != nil {
 		return sess.fail(refused, ordinary)
 	}
+
 	sess.prepared[m.Name] = st
 	_, err := sess.forwardMessage(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
 	return err
@@ -173,6 +185,7 @@ func (sess *session) forwardMessage(m pgproto3.FrontendMessage, st *statement) (
 	if err := sess.backend.Flush(); err != nil {
 		return result{}, err
 	}
+
 	return sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
 		switch reply.(type) {
 		case *pgproto3.ParseComplete, *pgproto3.BindComplete, *pgproto3.CloseComplete, *pgproto3.RowDescription, *pgproto3.NoData,
@@ -188,7 +201,7 @@ func (sess *session) forwardMessage(m pgproto3.FrontendMessage, st *statement) (
 }
 
 // relayReplies reads PostgreSQL's replies to one request, and appends them to the buffer of output for the client. It
-// stops after the request's final reply, which the caller identifies with the callback [last]. It returns a summary of
+// stops after the request's final reply, which the caller identifies with the callback last. It returns a summary of
 // the replies, such as whether the request failed.
 func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
 	var r result
@@ -197,6 +210,7 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 		if err != nil {
 			return r, err
 		}
+
 		switch m := reply.(type) {
 		case *pgproto3.DataRow:
 			if len(m.Values) > 0 && st != nil && st.locks {
@@ -209,8 +223,15 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 			}
 		case *pgproto3.ErrorResponse:
 			r.failed = true
-			m.SchemaName, m.TableName, m.ColumnName, m.DataTypeName = "", "", "", "" // CockroachDB names only the constraint
-			m.Position, m.InternalPosition, m.InternalQuery, m.Where = 0, 0, "", ""
+			// CockroachDB names only the constraint.
+			m.SchemaName = ""
+			m.TableName = ""
+			m.ColumnName = ""
+			m.DataTypeName = ""
+			m.Position = 0
+			m.InternalPosition = 0
+			m.InternalQuery = ""
+			m.Where = ""
 			if m.Severity == "FATAL" || m.Severity == "PANIC" {
 				sess.send(reply)
 				return r, fmt.Errorf("%s: %w", m.Code, errBadReply)
@@ -218,6 +239,7 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 		case *pgproto3.CopyInResponse, *pgproto3.CopyOutResponse, *pgproto3.CopyBothResponse:
 			return r, errBadReply
 		}
+
 		sess.send(reply)
 		if last(reply) {
 			return r, nil
@@ -233,6 +255,7 @@ func (sess *session) sync() error {
 	if err := sess.backend.Flush(); err != nil {
 		return err
 	}
+
 	return sess.relayUntilReady()
 }
 
@@ -249,6 +272,7 @@ func (sess *session) relayUntilReady() error {
 	if err != nil {
 		return err
 	}
+
 	sess.endRoundTrip(status)
 	return sess.flush()
 }
@@ -259,10 +283,12 @@ func (sess *session) endRoundTrip(status byte) {
 		sess.gateway.recordRoundTrip(sess.executed)
 		sess.executed = nil
 	}
+
 	if status == 'I' {
 		sess.tx = transaction{committed: sess.tx.committed || sess.tx.ran && !sess.tx.failed}
 	}
-	sess.tx.ran, sess.tx.failed = false, status == 'E'
+	sess.tx.ran = false
+	sess.tx.failed = status == 'E'
 }
 
 // invalidSQL is sent to PostgreSQL when the emulator fails a statement. The text causes a syntax error, so that
@@ -278,6 +304,7 @@ func (sess *session) fail(r *refusal, of kind) error {
 	if committing {
 		abort = "ROLLBACK"
 	}
+
 	steps := []pgproto3.FrontendMessage{&pgproto3.Parse{Query: abort}}
 	if committing {
 		steps = append(steps, &pgproto3.Bind{}, &pgproto3.Execute{})
@@ -287,11 +314,14 @@ func (sess *session) fail(r *refusal, of kind) error {
 			return err
 		}
 	}
+
 	sess.out = r.encode(sess.out[:mark])
-	sess.skipUntilSync, sess.tx.failed = true, sess.tx.open && !committing
+	sess.skipUntilSync = true
+	sess.tx.failed = sess.tx.open && !committing
 	if committing {
 		sess.tx.open = false
 	}
+
 	if r.severity == "FATAL" {
 		return errors.Join(sess.flush(), errDisconnected)
 	}

@@ -22,14 +22,17 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	if err != nil {
 		return
 	}
+
 	if request, ok := start.(*pgproto3.CancelRequest); ok {
 		s.cancel(ctx, request)
 		return
 	}
+
 	startup, ok := start.(*pgproto3.StartupMessage)
 	if !ok {
 		return
 	}
+
 	sess, refused := s.open(ctx, conn, client, startup.Parameters)
 	if refused != nil {
 		s.recordConnectRefusal(refused, "connect")
@@ -39,6 +42,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	if sess == nil {
 		return // the client has disconnected
 	}
+
 	sess.in = in
 	defer func() { _ = sess.backendConn.Close() }() // reconnectIfCreated may replace the connection
 	sess.run(ctx)
@@ -59,6 +63,7 @@ func receiveStartup(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendM
 		if err != nil {
 			return nil, err
 		}
+
 		switch msg.(type) {
 		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
 			if _, err := conn.Write([]byte{'N'}); err != nil {
@@ -76,23 +81,30 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	if s.isDraining() {
 		return nil, fatal(draining, "server is not accepting clients, try another node")
 	}
+
 	settings, refused := settingsOf(params)
 	if refused != nil {
 		return nil, refused
 	}
+
 	password, err := askPassword(client)
 	if err != nil {
 		return nil, nil
 	}
+
 	if active := s.matchRule("CONNECT"); active != nil && active.rule.Do.kind == fail {
 		return nil, active.rule.Do.refusal
 	}
+
 	cfg, err := pgconn.ParseConfig(s.upstream)
 	if err != nil {
 		return nil, failure("connect", err)
 	}
-	cfg.User, cfg.Password, cfg.Database = params["user"], password, params["database"]
+	cfg.User = params["user"]
+	cfg.Password = password
+	cfg.Database = params["database"]
 	maps.Copy(cfg.RuntimeParams, settings)
+
 	database := cfg.Database
 	databaseMissing := false
 	backend, err := connect(ctx, cfg)
@@ -100,18 +112,21 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 		// A client must be able to connect to a database that does not exist yet, as it can on CockroachDB. PostgreSQL
 		// does not allow that, so the session uses the built-in database "postgres" until the requested database is
 		// created.
-		databaseMissing, cfg.Database = true, maintenanceDatabase
+		databaseMissing = true
+		cfg.Database = maintenanceDatabase
 		backend, err = connect(ctx, cfg)
 	}
 	if err != nil {
 		return nil, asFatal(err)
 	}
+
 	if !databaseMissing {
 		if err := s.ensureMetadata(ctx, database); err != nil {
 			_ = backend.Conn.Close()
 			return nil, failure("connect", err)
 		}
 	}
+
 	sess := newSession(s, conn, client, backend, cfg, database)
 	sess.databaseMissing = databaseMissing
 	sess.timeout = parseTimeout(settings["statement_timeout"])
@@ -119,6 +134,7 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 		_ = backend.Conn.Close()
 		return nil, nil
 	}
+
 	return sess, nil
 }
 
@@ -143,6 +159,7 @@ func askPassword(client *pgproto3.Backend) (string, error) {
 	if err := client.Flush(); err != nil {
 		return "", err
 	}
+
 	if err := client.SetAuthType(pgproto3.AuthTypeCleartextPassword); err != nil {
 		return "", err
 	}
@@ -150,6 +167,7 @@ func askPassword(client *pgproto3.Backend) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	answer, ok := msg.(*pgproto3.PasswordMessage)
 	if !ok {
 		return "", errors.New("no password message")
@@ -162,6 +180,7 @@ func askPassword(client *pgproto3.Backend) (string, error) {
 func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, error) {
 	bounded, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
+
 	conn, err := pgconn.ConnectConfig(bounded, cfg)
 	if err != nil {
 		return nil, err
@@ -170,6 +189,7 @@ func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, err
 		_ = conn.Close(bounded)
 		return nil, err
 	}
+
 	backend, err := conn.Hijack()
 	if err != nil {
 		return nil, err
@@ -211,6 +231,7 @@ func parseTimeout(text string) time.Duration {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d
 	}
+
 	d, err := time.ParseDuration(strings.TrimSpace(text) + "ms")
 	if err != nil {
 		return 0
@@ -224,8 +245,10 @@ func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
 	if err != nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout) // covers the dial, the write and the wait
 	defer cancel()
+
 	network, address := pgconn.NetworkAddress(cfg.Host, cfg.Port)
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, network, address)
@@ -234,6 +257,7 @@ func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
 	}
 	conn = closeWithContext(ctx, conn)
 	defer conn.Close()
+
 	out, err := request.Encode(nil)
 	if err != nil {
 		return

@@ -49,19 +49,25 @@ func (s *Server) translate(sql string) (*statement, *refusal) {
 	st.sql = st.sent
 	tokens := tokenize(st.sent)
 	st.kind = kindOf(tokens)
-	st.writes, st.reads, st.locks = tablesWritten(tokens), tablesRead(tokens), locks(tokens)
+	st.writes = tablesWritten(tokens)
+	st.reads = tablesRead(tokens)
+	st.locks = locks(tokens)
+
 	if stubbed, ok := s.stubbedSQL(st.sent); ok {
 		st.sql = stubbed
 		return st, nil
 	}
+
 	if r := checkText(st, tokens); r != nil {
 		return nil, r
 	}
+
 	for _, rw := range s.rewrites {
 		match := rw.pattern.FindStringSubmatch(st.sql)
 		if match == nil {
 			continue
 		}
+
 		if r := rw.apply(st, match); r != nil {
 			return nil, r
 		}
@@ -69,6 +75,7 @@ func (s *Server) translate(sql string) (*statement, *refusal) {
 			break
 		}
 	}
+
 	return st, nil
 }
 
@@ -76,6 +83,7 @@ func kindOf(tokens []string) kind {
 	if len(tokens) == 0 {
 		return ordinary
 	}
+
 	switch tokens[0] {
 	case "BEGIN", "START":
 		return begin
@@ -111,6 +119,7 @@ func checkText(st *statement, tokens []string) *refusal {
 			return refuse(feature.code, "%s", feature.reason)
 		}
 	}
+
 	if len(tokens) > 0 && slices.Contains([]string{"LISTEN", "NOTIFY", "LOCK", "DO", "COPY", "VACUUM", "CLUSTER", "EXPLAIN"}, tokens[0]) {
 		return refuse(notSupported, "%s is not emulated", tokens[0])
 	}
@@ -120,6 +129,7 @@ func checkText(st *statement, tokens []string) *refusal {
 	if duplicate := firstDuplicate(st.writes); duplicate != "" {
 		return refuse(notSupported, "multiple modification subqueries of the same table %q are not supported", duplicate)
 	}
+
 	return checkAsOf(st)
 }
 
@@ -134,15 +144,22 @@ func firstDuplicate(names []string) string {
 
 // checkAsOf refuses invalid or unsupported uses of AS OF SYSTEM TIME.
 func checkAsOf(st *statement) *refusal {
-	if sql := strings.ToUpper(st.sent); !strings.Contains(sql, "AS OF SYSTEM TIME") || strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") { // the emulation gives this transaction a current snapshot
+	sql := strings.ToUpper(st.sent)
+	if !strings.Contains(sql, "AS OF SYSTEM TIME") {
 		return nil
 	}
+	if strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") {
+		return nil // the emulation gives this transaction a current snapshot
+	}
+
 	match := asOfPattern.FindAllStringSubmatchIndex(st.sent, -1)
 	switch {
 	case len(match) != 1 || st.kind != ordinary:
-		return refuse(notSupported, "AS OF SYSTEM TIME is emulated only once per standalone statement, with a constant or a function of constants")
+		return refuse(notSupported,
+			"AS OF SYSTEM TIME is emulated only once per standalone statement, with a constant or a function of constants")
 	case strings.Contains(st.sent[match[0][2]:match[0][3]], "$"):
-		return refuse("42601", "AS OF SYSTEM TIME: only constant expressions, with_min_timestamp, with_max_staleness, or follower_read_timestamp are allowed")
+		return refuse("42601",
+			"AS OF SYSTEM TIME: only constant expressions, with_min_timestamp, with_max_staleness, or follower_read_timestamp are allowed")
 	case strings.Count(st.sent[:match[0][0]], "(") != strings.Count(st.sent[:match[0][0]], ")"):
 		return refuse("42601", "AS OF SYSTEM TIME must be provided on a top-level statement")
 	case len(st.writes) > 0:

@@ -24,7 +24,9 @@ func (s *Server) tableRewrites() []rewrite {
 // runInGateway makes the emulator run the given Go function, if not nil, in place of the statement's SQL. PostgreSQL
 // receives only a no-op. The client's reply carries the given command tag, such as "ALTER TABLE".
 func (st *statement) runInGateway(tag string, do action) {
-	st.sql, st.tag, st.do = noopSQL, tag, do
+	st.sql = noopSQL
+	st.tag = tag
+	st.do = do
 }
 
 var (
@@ -40,15 +42,19 @@ func (s *Server) createTable(st *statement, _ []string) *refusal {
 	if table == nil {
 		return refuse(notSupported, "this form of CREATE TABLE is not emulated")
 	}
-	locality, column := "", ""
+
+	var locality, column string
 	if match := localityPattern.FindStringSubmatch(st.sql); match != nil {
-		locality, column = localityKind(match[1]), identifier(match[2])
+		locality = localityKind(match[1])
+		column = identifier(match[2])
 		st.sql = localityPattern.ReplaceAllString(st.sql, "")
 	}
+
 	st.sql = textPattern.ReplaceAllString(st.sql, `TEXT COLLATE "C"`)
 	if locality == "" {
 		return nil
 	}
+
 	saveLocality := func(ctx context.Context, sess *session) *refusal {
 		return s.saveLocality(ctx, sess.database, identifier(table[1]), locality, column, "DO NOTHING")
 	}
@@ -84,12 +90,15 @@ func (s *Server) saveLocality(ctx context.Context, database, table, locality, co
 			ON CONFLICT (table_name) `+conflict, table, locality, column)
 		return err
 	})
+
 	s.localities.Clear()
 	return asRefusal("set locality", err)
 }
 
 func (s *Server) setLocality(st *statement, match []string) *refusal {
-	table, column := identifier(match[1]), identifier(match[2])
+	table := identifier(match[1])
+	column := identifier(match[2])
+
 	st.runInGateway("ALTER TABLE", func(ctx context.Context, sess *session) *refusal {
 		if r := s.checkMultiRegion(ctx, sess.database); r != nil {
 			return r
@@ -97,6 +106,7 @@ func (s *Server) setLocality(st *statement, match []string) *refusal {
 		if r := s.checkRegionColumn(ctx, sess.database, table, column); r != nil {
 			return r
 		}
+
 		return s.saveLocality(ctx, sess.database, table, regionalByRow, column,
 			"DO UPDATE SET locality = excluded.locality, region_column = excluded.region_column")
 	})
@@ -112,6 +122,7 @@ func (s *Server) checkRegionColumn(ctx context.Context, database, table, column 
 		return conn.QueryRow(ctx, `SELECT udt_name::TEXT, is_nullable = 'YES' FROM information_schema.columns
 			WHERE table_name = $1 AND column_name = $2`, table, column).Scan(&kind, &nullable)
 	})
+
 	switch {
 	case err != nil:
 		return refuse("42703", "column %q of table %q: %v", column, table, err)
@@ -127,11 +138,14 @@ func (s *Server) checkRegionColumn(ctx context.Context, database, table, column 
 // dropColumn refuses a DROP COLUMN of the column that holds each row's region. It forwards any other DROP COLUMN to
 // PostgreSQL.
 func (s *Server) dropColumn(st *statement, match []string) *refusal {
-	table, column := identifier(match[1]), identifier(match[2])
+	table := identifier(match[1])
+	column := identifier(match[2])
+
 	st.do = func(ctx context.Context, sess *session) *refusal {
 		var isRegionColumn bool
 		err := s.withAdminConn(ctx, sess.database, func(conn *pgx.Conn) error {
-			return conn.QueryRow(ctx, "SELECT EXISTS (SELECT 1 FROM emulated.localities WHERE table_name = $1 AND region_column = $2)", table, column).Scan(&isRegionColumn)
+			return conn.QueryRow(ctx, "SELECT EXISTS (SELECT 1 FROM emulated.localities WHERE table_name = $1 AND region_column = $2)",
+				table, column).Scan(&isRegionColumn)
 		})
 		if err == nil && isRegionColumn {
 			return refuse("42P16", "cannot drop column %q as it is used to store the region in a REGIONAL BY ROW table", column)
@@ -145,9 +159,11 @@ func (s *Server) configureZone(st *statement, match []string) *refusal {
 	if !strings.EqualFold(match[2], "gc.ttlseconds") {
 		return refuse(notSupported, "CONFIGURE ZONE USING %s is not emulated", match[2])
 	}
+
 	st.runInGateway("CONFIGURE ZONE 1", func(ctx context.Context, sess *session) *refusal {
 		err := s.withAdminConn(ctx, sess.database, func(conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, `INSERT INTO emulated.zones (table_name, variable, value) SELECT (SELECT min(tablename::TEXT) FROM pg_tables WHERE tablename = $1), $2, $3
+			_, err := conn.Exec(ctx, `INSERT INTO emulated.zones (table_name, variable, value)
+				SELECT (SELECT min(tablename::TEXT) FROM pg_tables WHERE tablename = $1), $2, $3
 					ON CONFLICT (table_name, variable) DO UPDATE SET value = excluded.value`, identifier(match[1]), strings.ToLower(match[2]), match[3])
 			return err
 		})
@@ -166,6 +182,7 @@ func setParameters(st *statement, match []string) *refusal {
 			return refuse("22023", "invalid storage parameter %q", key)
 		}
 	}
+
 	st.runInGateway("ALTER TABLE", nil)
 	return nil
 }
@@ -174,7 +191,8 @@ func setParameters(st *statement, match []string) *refusal {
 func createRole(st *statement, match []string) *refusal {
 	role := identifier(match[1])
 	st.tag = "CREATE ROLE"
-	st.sql = "DO " + literal("BEGIN CREATE ROLE "+pgx.Identifier{role}.Sanitize()+match[2]+"; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END")
+	st.sql = "DO " + literal("BEGIN CREATE ROLE "+pgx.Identifier{role}.Sanitize()+match[2]+
+		"; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END")
 	return nil
 }
 
@@ -182,9 +200,11 @@ func (s *Server) setSetting(st *statement, match []string) *refusal {
 	if _, ok := clusterSettings()[strings.ToLower(match[1])]; !ok {
 		return refuse(unknownObject, "unknown cluster setting %q", match[1])
 	}
+
 	st.runInGateway("SET CLUSTER SETTING", func(ctx context.Context, sess *session) *refusal {
 		err := s.withAdminConn(ctx, sess.database, func(conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, `INSERT INTO emulated.settings (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value`,
+			_, err := conn.Exec(ctx,
+				`INSERT INTO emulated.settings (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value`,
 				match[1], strings.Trim(match[2], "'"))
 			return err
 		})

@@ -15,6 +15,7 @@ func normalise(sql string) string {
 		n := pgproxy.TokenLen(sql)
 		token := sql[:n]
 		sql = sql[n:]
+
 		if strings.HasPrefix(token, "--") || strings.HasPrefix(token, "/*") || strings.TrimSpace(token) == "" {
 			token = " "
 		}
@@ -23,6 +24,7 @@ func normalise(sql string) string {
 		}
 		out.WriteString(token)
 	}
+
 	return strings.TrimRight(out.String(), "; ")
 }
 
@@ -44,7 +46,8 @@ func unqualified(text string) string { return identifier(text[strings.LastIndex(
 func identifiers(list string) []string {
 	var names []string
 	for name := range strings.SplitSeq(list, ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			names = append(names, identifier(name))
 		}
 	}

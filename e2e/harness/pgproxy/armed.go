@@ -37,15 +37,21 @@ type ArmedFault struct {
 // If several faults wait for the same event, the oldest fault takes effect.
 func (p *Proxy) Arm(f Fault) *ArmedFault {
 	a := &ArmedFault{
-		fault: f, remaining: max(f.Nth, 1),
-		triggered: make(chan struct{}), healed: make(chan struct{}), done: make(chan struct{}),
+		fault:     f,
+		remaining: max(f.Nth, 1),
+		triggered: make(chan struct{}),
+		healed:    make(chan struct{}),
+		done:      make(chan struct{}),
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if f.When != Immediately {
 		p.waiting = append(p.waiting, a)
 		return a
 	}
+
 	p.linkFaults = append(p.linkFaults, a)
 	if f.Link == BlackHoled {
 		a.markTriggered()
@@ -114,16 +120,19 @@ func isClosed(c <-chan struct{}) bool {
 func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var activated *ArmedFault
 	for _, a := range p.waiting {
 		if a.isHealed() || a.fault.When != event || !a.fault.appliesTo(application) {
 			continue
 		}
+
 		a.remaining--
 		if a.remaining <= 0 && activated == nil {
 			activated = a
 		}
 	}
+
 	p.waiting = slices.DeleteFunc(p.waiting, func(a *ArmedFault) bool { return a == activated || a.isHealed() })
 	if activated != nil && activated.fault.Link != healthy {
 		p.linkFaults = append(p.linkFaults, activated)
@@ -135,6 +144,7 @@ func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
 func (p *Proxy) activeLinkFaults() []*ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.linkFaults = slices.DeleteFunc(p.linkFaults, (*ArmedFault).isHealed)
 	return slices.Clone(p.linkFaults)
 }

@@ -65,6 +65,7 @@ func statementStart(flush []frame, i int) int {
 	if flush[i].kind() != msgExecute {
 		return i
 	}
+
 	for _, kind := range []byte{msgDescribe, msgBind, msgDescribe, msgParse} {
 		if i > 0 && flush[i-1].kind() == kind {
 			i--
@@ -89,6 +90,7 @@ func splitStatements(sql string) []string {
 	for sql != "" {
 		token := sql[:TokenLen(sql)]
 		sql = sql[len(token):]
+
 		switch {
 		case strings.HasPrefix(token, "--"), strings.HasPrefix(token, "/*"):
 			current.WriteByte(' ')
@@ -99,6 +101,7 @@ func splitStatements(sql string) []string {
 			current.WriteString(token)
 		}
 	}
+
 	return append(statements, current.String())
 }
 

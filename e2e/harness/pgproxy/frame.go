@@ -44,10 +44,12 @@ func readFrame(r *bufio.Reader) (frame, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	length := binary.BigEndian.Uint32(header[1:])
 	if length < headerSize-1 || length > maxFrameSize {
 		return nil, fmt.Errorf("message %q has the invalid length %d", header[0], length)
 	}
+
 	f := make(frame, length+1)
 	_, err = io.ReadFull(r, f)
 	return f, err
@@ -63,6 +65,7 @@ func readFlush(r *bufio.Reader) ([]frame, error) {
 			return flush, err
 		}
 		flush = append(flush, f)
+
 		switch f.kind() {
 		case msgParse, msgBind, msgDescribe, msgExecute, msgClose:
 		default:

@@ -61,9 +61,11 @@ func NewAt(ctx context.Context, target string, o Options) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for PostgreSQL clients: %w", err)
 	}
+
 	if o.Dialer == nil {
 		o.Dialer = &net.Dialer{}
 	}
+
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	p := &Proxy{target: target, dialer: o.Dialer, listener: listener, stop: stop, conns: map[net.Conn]struct{}{}}
 	p.running.Go(func() { p.accept(ctx) })
@@ -114,6 +116,7 @@ func (p *Proxy) Close() error {
 		_ = conn.Close()
 	}
 	p.mu.Unlock()
+
 	p.running.Wait()
 	if errors.Is(err, net.ErrClosed) {
 		return nil
@@ -127,6 +130,7 @@ func (p *Proxy) accept(ctx context.Context) {
 		if err != nil {
 			return // Close has closed the listener
 		}
+
 		if p.refuseConnection() {
 			reset(conn)
 			continue
@@ -141,6 +145,7 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 		return
 	}
 	defer p.untrack(client)
+
 	if p.awaitLink(ctx) != nil {
 		return
 	}
@@ -148,11 +153,13 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	if err != nil || p.cancelsDetachedBackend(first) {
 		return
 	}
+
 	server, err := p.dial(ctx, first)
 	if err != nil || !p.track(server) {
 		return
 	}
 	defer p.untrack(server)
+
 	switch m := first.(type) {
 	case *pgproto3.StartupMessage:
 		newSession(p, client, server, m.Parameters["application_name"]).run(ctx)
@@ -171,6 +178,7 @@ func (p *Proxy) cancelsDetachedBackend(msg pgproto3.FrontendMessage) bool {
 	if !ok {
 		return false
 	}
+
 	_, detached := p.detachedBackends.Load(request.ProcessID)
 	return detached
 }
@@ -185,6 +193,7 @@ func receiveStartup(client net.Conn) (pgproto3.FrontendMessage, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch msg.(type) {
 		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
 			if _, err := client.Write([]byte{'N'}); err != nil {
@@ -202,12 +211,15 @@ func (p *Proxy) dial(ctx context.Context, first pgproto3.FrontendMessage) (net.C
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
+
 	server, err := p.dialer.DialContext(ctx, "tcp", p.target)
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := server.Write(encoded); err != nil {
 		return nil, errors.Join(err, server.Close())
 	}
@@ -219,10 +231,12 @@ func (p *Proxy) dial(ctx context.Context, first pgproto3.FrontendMessage) (net.C
 func (p *Proxy) track(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.closed {
 		_ = conn.Close()
 		return false
 	}
+
 	p.conns[conn] = struct{}{}
 	return true
 }
@@ -230,6 +244,7 @@ func (p *Proxy) track(conn net.Conn) bool {
 // untrack closes and unregisters conn.
 func (p *Proxy) untrack(conn net.Conn) {
 	_ = conn.Close()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.conns, conn)

@@ -30,8 +30,12 @@ type session struct {
 
 func newSession(p *Proxy, client, server net.Conn, application string) *session {
 	return &session{
-		proxy: p, client: client, server: server, application: application,
-		finder: newCommitFinder(), commitResult: make(chan Outcome, 1),
+		proxy:        p,
+		client:       client,
+		server:       server,
+		application:  application,
+		finder:       newCommitFinder(),
+		commitResult: make(chan Outcome, 1),
 	}
 }
 
@@ -81,11 +85,13 @@ func (s *session) forwardFlush(ctx context.Context, flush []frame) error {
 	if err != nil {
 		return err
 	}
+
 	for _, start := range commits {
 		if a := s.proxy.trigger(commitSent, s.application); a != nil {
 			return s.interruptCommit(ctx, a, flush, start)
 		}
 	}
+
 	return s.sendToServer(flush)
 }
 
@@ -100,15 +106,18 @@ func (s *session) interruptCommit(ctx context.Context, a *ArmedFault, flush []fr
 	if a.fault.delivery == delayFlush {
 		start = 0
 	}
+
 	s.commitPending.Store(true)
 	err := s.sendToServer(flush[:start])
 	s.detachClient(a)
+
 	if err != nil || a.fault.delivery == dropCommit {
 		_ = s.server.Close()
 		a.setOutcome(NotCommitted)
 		a.markTriggered()
 		return err
 	}
+
 	a.markTriggered()
 	a.setOutcome(s.commitAfterHeal(ctx, a, flush[start:]))
 	return nil
@@ -120,6 +129,7 @@ func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []fra
 	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
 	}
+
 	// A write error needs no handling: it means that the connection is closed, and s.commitResult still yields an
 	// outcome.
 	_ = s.sendToServer(held)
@@ -147,6 +157,7 @@ func (s *session) forwardReplies(ctx context.Context) {
 			_ = s.sendToClient(ctx, replies)
 			return
 		}
+
 		a := s.inspectReply(f)
 		if a != nil && a.fault.When == commitAcknowledged {
 			_ = s.sendToClient(ctx, replies) // the client still gets the replies to earlier statements
@@ -155,6 +166,7 @@ func (s *session) forwardReplies(ctx context.Context) {
 			a.markTriggered()
 			continue
 		}
+
 		replies = append(replies, f...)
 		switch {
 		case a != nil: // the fault blocks traffic only after this reply, so bypass sendToClient, which would wait
@@ -168,6 +180,7 @@ func (s *session) forwardReplies(ctx context.Context) {
 		if err != nil {
 			return
 		}
+
 		replies = replies[:0]
 	}
 }
@@ -179,6 +192,7 @@ func (s *session) sendToClient(ctx context.Context, replies []byte) error {
 	if err := s.proxy.awaitLink(ctx); err != nil {
 		return err
 	}
+
 	if len(replies) == 0 || s.detached.Load() {
 		return nil
 	}

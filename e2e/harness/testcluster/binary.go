@@ -29,6 +29,7 @@ func Run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(binaryDir)
+
 	return storagetest.Run(m)
 }
 
@@ -58,6 +59,7 @@ var builds sync.Map //nolint:gochecknoglobals // all tests of a process share a 
 func Build(t testing.TB, name string, flags ...string) string {
 	t.Helper()
 	require.NotEmpty(t, binaryDir, "call testcluster.Main from the package's TestMain")
+
 	path := filepath.Join(binaryDir, name)
 	build, _ := builds.LoadOrStore(name, sync.OnceValues(func() ([]byte, error) {
 		args := append([]string{"build", "-buildvcs=false", "-o", path}, flags...)
@@ -66,6 +68,7 @@ func Build(t testing.TB, name string, flags ...string) string {
 		ctx := context.WithoutCancel(t.Context())
 		return exec.CommandContext(ctx, "go", append(args, "likewise/cmd/likewise")...).CombinedOutput()
 	}))
+
 	output, err := build.(func() ([]byte, error))() //nolint:forcetypeassert // builds holds no other type
 	require.NoError(t, err, "building %s:\n%s", name, output)
 	return path

@@ -69,6 +69,7 @@ func StartWithProductDefaults(t testing.TB, cfg cluster.Config) *Cluster {
 		c.logIfFailed(t)
 		require.NoError(t, c.stop(context.WithoutCancel(t.Context())))
 	})
+
 	c.AwaitHealthy(t)
 	return c
 }
@@ -90,6 +91,7 @@ func Shared(t testing.TB, cfg cluster.Config) *Cluster {
 		c.AwaitHealthy(t)
 		shared.cluster = c
 	})
+
 	require.NotNil(t, shared.cluster, "the shared cluster failed to start in another test")
 	t.Cleanup(func() { shared.cluster.logIfFailed(t) })
 	return shared.cluster
@@ -99,9 +101,11 @@ func start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
 	transport := &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}
 	c := &Cluster{Config: withDefaults(t, cfg), HTTP: &http.Client{Timeout: wait.Timeout, Transport: transport}}
+
 	var err error
 	c.Cluster, err = cluster.Start(t.Context(), c.Config)
 	require.NoError(t, err)
+
 	if cfg.HostOf != nil {
 		transport.DialContext = cfg.HostOf(c.Nodes()[0].Name()).Dial
 	}
@@ -183,6 +187,7 @@ func (c *Cluster) AwaitHealthy(t testing.TB) {
 	if len(c.Nodes()) == 1 {
 		return // a single node does not gossip
 	}
+
 	for _, n := range c.Nodes() {
 		wait.Until(t, n.Name()+" lists all nodes as ready and skips no peer", func() bool {
 			return c.Metric(t, n, "likewise_routing_nodes", "state=ready") == float64(len(c.Nodes())) &&
@@ -206,16 +211,19 @@ func (c *Cluster) ReadMetric(ctx context.Context, n *cluster.Node, name string, 
 	if err != nil {
 		return 0, err
 	}
+
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		return 0, err
 	}
 	defer resp.Body.Close()
+
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(resp.Body)
 	if err != nil {
 		return 0, err
 	}
+
 	for _, sample := range families[name].GetMetric() {
 		matched := 0
 		for _, label := range sample.GetLabel() {
@@ -242,16 +250,19 @@ func (c *Cluster) Log(t testing.TB, n *cluster.Node) string {
 // It assumes the topology that the cluster started with.
 func (c *Cluster) HomeNode(t testing.TB, key workload.Key) string {
 	t.Helper()
+
 	var names []routing.Region
 	for _, region := range c.Config.Regions {
 		names = append(names, routing.Region(region))
 	}
 	topology, err := routing.NewTopology(1, routing.Contiguous(names))
 	require.NoError(t, err)
+
 	var nodes []routing.Node
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, routing.Node{Name: n.Name(), Region: routing.Region(n.Region()), State: routing.Ready})
 	}
+
 	home, _ := routing.NewMap(topology, nodes).HomeNode(routing.SlotOf(string(key.Video), string(key.User)))
 	return home.Name
 }
@@ -274,7 +285,9 @@ func (c *Cluster) Command(t testing.TB, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), c.Config.Binary, args...)
-	cmd.Env, cmd.Stderr = []string{}, &stderr
+	cmd.Env = []string{}
+	cmd.Stderr = &stderr
+
 	stdout, err := cmd.Output()
 	require.NoError(t, err, "%s%s", stdout, &stderr)
 	return strings.TrimSpace(string(stdout))

@@ -42,9 +42,12 @@ func (c *Cluster) NewRecorder(t testing.TB) *Recorder {
 func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
 	token, err := mintToken(r.cluster.Config.JWTSecret, string(op.Key.User))
 	assert.NoError(r.t, err) //nolint:testifylint // Do may run outside the test's goroutine
-	op.Node, op.Region = n.Name(), n.Region()
+
+	op.Node = n.Name()
+	op.Region = n.Region()
 	op = workload.Send(verify.WithToken(ctx, token), r.cluster.Client(n), r.Began(), op)
 	r.Add(op)
+
 	if connect.IsWireError(op.Err) {
 		assert.Contains(r.t, []connect.Code{
 			connect.CodeFailedPrecondition, connect.CodeAlreadyExists, connect.CodeResourceExhausted,
@@ -67,6 +70,7 @@ func (r *Recorder) DoAll(ctx context.Context, nodes []*cluster.Node, ops []workl
 			ops[i] = r.Do(ctx, nodes[i%len(nodes)], ops[i])
 		})
 	}
+
 	close(start)
 	clients.Wait()
 	return ops
@@ -81,16 +85,20 @@ func (c *Cluster) RunWorkload(t testing.TB, cfg workload.Config) (running *workl
 		for nodes := range slices.Chunk(c.Nodes(), len(c.Nodes())/len(c.Config.Regions)) {
 			region := workload.Region{Name: nodes[0].Region()}
 			for _, n := range nodes {
-				region.Addrs, region.OpsAddrs = append(region.Addrs, n.Addr()), append(region.OpsAddrs, n.OpsAddr())
+				region.Addrs = append(region.Addrs, n.Addr())
+				region.OpsAddrs = append(region.OpsAddrs, n.OpsAddr())
 			}
 			cfg.Regions = append(cfg.Regions, region)
 		}
 	}
+
 	running, err := workload.New(cfg)
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	var ended sync.WaitGroup
 	ended.Go(func() { assert.NoError(t, running.Run(ctx)) })
+
 	stop = func() {
 		cancel()
 		ended.Wait()

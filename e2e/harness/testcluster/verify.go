@@ -80,13 +80,16 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 	if !options.DatabaseSettled && slices.ContainsFunc(sent, func(op workload.Op) bool { return op.Outcome == workload.Unknown }) {
 		require.NoError(t, stored.Settle(t.Context(), c.Config.DatabaseURL))
 	}
+
 	token := func(user string) (string, error) { return mintToken(c.Config.JWTSecret, user) }
 	final, err := h.ReadBack(t.Context(), c.clients(), token, workload.Keys(sent))
 	require.NoError(t, err)
 
-	ops, changes := slices.Concat(sent, final), h.StateChanges()
+	ops := slices.Concat(sent, final)
+	changes := h.StateChanges()
 	reads := slices.DeleteFunc(h.CountReads(), func(r workload.CountRead) bool { return r.Outcome != workload.OK || options.RestoredAt > 0 })
 	restarted := func(r workload.CountRead) bool { return slices.Contains(options.RestartedNodes, r.Node) }
+
 	result := Result{Ops: len(ops), CountReads: len(reads), Violations: slices.Concat(
 		check.Linearizable(ops, check.Options{StateChanges: changes, TombstonesSwept: options.TombstonesSwept}),
 		check.Versions(ops),
@@ -96,6 +99,7 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 		check.DisabledVideoCounts(reads, changes),
 		check.MonotonicAsOf(slices.DeleteFunc(slices.Clone(reads), restarted)),
 	)}
+
 	for _, row := range c.compareCounts(t, videos...) {
 		if row.Drift() != 0 || row.Deleted { // a test must restore each video that it deletes
 			result.Violations = append(result.Violations, check.Violation{Rule: check.Drift, Subject: string(row.Video), Detail: row.String()})
@@ -107,7 +111,8 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 
 // opsAndVideos returns the operations to check, and the videos to recount.
 func opsAndVideos(h *workload.History, options CheckOptions) ([]workload.Op, []storage.VideoID) {
-	ops, videos := slices.Concat(h.Ops(), options.Ops), slices.Clone(options.Videos)
+	ops := slices.Concat(h.Ops(), options.Ops)
+	videos := slices.Clone(options.Videos)
 	usedBeforeRestore := map[workload.Key]bool{}
 	for _, op := range ops {
 		videos = append(videos, op.Key.Video)
@@ -115,6 +120,7 @@ func opsAndVideos(h *workload.History, options CheckOptions) ([]workload.Op, []s
 			usedBeforeRestore[op.Key] = true
 		}
 	}
+
 	slices.Sort(videos)
 	return slices.DeleteFunc(ops, func(op workload.Op) bool { return usedBeforeRestore[op.Key] }), slices.Compact(videos)
 }
@@ -123,7 +129,8 @@ func opsAndVideos(h *workload.History, options CheckOptions) ([]workload.Op, []s
 // The video must have no in-flight writes.
 func (c *Cluster) RequireCounts(t testing.TB, video storage.VideoID, likes, dislikes int64) {
 	t.Helper()
-	row, want := c.compareCounts(t, video)[0], storage.Tally{Likes: likes, Dislikes: dislikes}
+	row := c.compareCounts(t, video)[0]
+	want := storage.Tally{Likes: likes, Dislikes: dislikes}
 	require.Equal(t, want, row.Recount, "recount of %s", video)
 	require.Len(t, row.Shown, len(c.Nodes()), "nodes that returned counts of %s", video)
 	for _, shown := range row.Shown {
@@ -137,6 +144,7 @@ func (c *Cluster) compareCounts(t testing.TB, videos ...storage.VideoID) []verif
 	store, err := sqlstore.Open(t.Context(), storagetest.Config(c.Config.DatabaseURL))
 	require.NoError(t, err)
 	defer store.Close()
+
 	report, err := verify.Verifier{Store: store, Nodes: c.clients(), WritesStopped: true}.Videos(t.Context(), videos)
 	require.NoError(t, err)
 	return report.Rows

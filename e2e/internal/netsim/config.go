@@ -53,6 +53,7 @@ func assignAddresses(configs []HostConfig) ([]*host, error) {
 		byName  = map[string]*host{}
 		count   = map[string]int{} // hosts per region
 	)
+
 	for _, c := range slices.Concat([]HostConfig{{Name: Harness, InHarness: true}}, configs) {
 		if c.ProxyFor != "" {
 			target := byName[c.ProxyFor]
@@ -61,19 +62,25 @@ func assignAddresses(configs []HostConfig) ([]*host, error) {
 			}
 			c.Region = target.Region
 		}
+
 		if !slices.Contains(regions, c.Region) {
 			regions = append(regions, c.Region)
 		}
 		count[c.Region]++
-		region, number := slices.Index(regions, c.Region), count[c.Region]
+		region := slices.Index(regions, c.Region)
+		number := count[c.Region]
+
 		switch {
 		case byName[c.Name] != nil || count[c.Name] > 0 || byName[c.Region] != nil:
 			return nil, fmt.Errorf("host %q in region %q: names of hosts and regions must be unique", c.Name, c.Region)
 		case max(region, number) >= math.MaxUint8:
 			return nil, fmt.Errorf("no address is left for host %q", c.Name)
 		}
-		h := &host{HostConfig: c, addr: netip.AddrFrom4([4]byte{10, 77, byte(region), byte(number)})} //nolint:gosec // both numbers fit into a byte
-		hosts, byName[c.Name] = append(hosts, h), h
+
+		addr := netip.AddrFrom4([4]byte{10, 77, byte(region), byte(number)}) //nolint:gosec // both numbers fit into a byte
+		h := &host{HostConfig: c, addr: addr}
+		hosts = append(hosts, h)
+		byName[c.Name] = h
 	}
 	return hosts, nil
 }

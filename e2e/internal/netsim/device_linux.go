@@ -25,11 +25,13 @@ func openHarnessDevice(hosts []*host) (device, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing network devices: %w", err)
 	}
+
 	for _, link := range links {
 		if flags := link.Attrs().Flags; flags&net.FlagUp != 0 && flags&net.FlagLoopback == 0 {
 			return nil, fmt.Errorf("device %s is up: call Open inside RunInNamespace, for one network at a time", link.Attrs().Name)
 		}
 	}
+
 	return openDevice(hosts...)
 }
 
@@ -39,6 +41,7 @@ func openDevice(hosts ...*host) (device, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := configureDevice(hosts); err != nil {
 		return nil, errors.Join(fmt.Errorf("configuring the TUN device: %w", err), f.Close())
 	}
@@ -53,12 +56,14 @@ func configureDevice(hosts []*host) error {
 	if err := netlink.LinkSetTxQLen(link, deviceQueueLength); err != nil {
 		return fmt.Errorf("setting the queue length: %w", err)
 	}
+
 	for _, h := range hosts {
 		addr := &net.IPNet{IP: h.addr.AsSlice(), Mask: net.CIDRMask(prefixBits, h.addr.BitLen())}
 		if err := netlink.AddrAdd(link, &netlink.Addr{IPNet: addr}); err != nil {
 			return fmt.Errorf("adding address %s: %w", addr, err)
 		}
 	}
+
 	return netlink.LinkSetUp(link)
 }
 
@@ -80,6 +85,7 @@ func openTUN() (*os.File, error) {
 	if err != nil {
 		return nil, withTUNOpenAdvice(fmt.Errorf("opening %s: %w", tunPath, err))
 	}
+
 	if err := createTUN(fd); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
@@ -91,10 +97,12 @@ func createTUN(fd int) error {
 	if err != nil {
 		return fmt.Errorf("naming a TUN device: %w", err)
 	}
+
 	req.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, req); err != nil {
 		return withTUNCreateAdvice(fmt.Errorf("creating a TUN device: %w", err))
 	}
+
 	// These offload flags stop the kernel from splitting TCP data into small packets. The router then handles fewer
 	// packets and uses less CPU.
 	const offloads = unix.TUN_F_CSUM | unix.TUN_F_TSO4 | unix.TUN_F_TSO_ECN

@@ -33,6 +33,7 @@ type ActiveFault struct {
 // If several faults match a packet, the highest loss, duplication, delay and jitter apply.
 func (n *Network) Impair(impairment Impairment, links ...Link) *ActiveFault {
 	f := &ActiveFault{impairment: impairment, links: slices.Clone(links), router: n.router}
+
 	n.router.mu.Lock()
 	defer n.router.mu.Unlock()
 	n.router.faults = append(n.router.faults, f)
@@ -61,8 +62,11 @@ func applyFaults(faults []*ActiveFault, random *rand.Rand) []time.Duration {
 	if len(faults) == 0 {
 		return []time.Duration{0}
 	}
+
 	// Draw once per packet, not once per fault, so that two faults with 10% loss each drop 10% of the packets, not 19%.
-	lossDraw, duplicateDraw := random.Float64(), random.Float64()
+	lossDraw := random.Float64()
+	duplicateDraw := random.Float64()
+
 	dropped := false
 	for _, f := range faults {
 		if f.impairment.Cut || f.impairment.Loss > lossDraw {
@@ -73,6 +77,7 @@ func applyFaults(faults []*ActiveFault, random *rand.Rand) []time.Duration {
 	if dropped {
 		return nil
 	}
+
 	var combined Impairment
 	for _, f := range faults {
 		i := f.impairment
@@ -83,6 +88,7 @@ func applyFaults(faults []*ActiveFault, random *rand.Rand) []time.Duration {
 		combined.Delay = max(combined.Delay, i.Delay)
 		combined.Jitter = max(combined.Jitter, i.Jitter)
 	}
+
 	delay := func() time.Duration {
 		return combined.Delay + time.Duration(random.Float64()*float64(combined.Jitter))
 	}

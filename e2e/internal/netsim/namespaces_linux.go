@@ -20,6 +20,7 @@ func (n namespaces) create(h *host) (device, error) {
 			return fmt.Errorf("creating a network namespace: %w", err)
 		}
 		n[h.Name] = ns
+
 		if err := enableLoopback(); err != nil {
 			return err
 		}
@@ -35,6 +36,7 @@ func (n namespaces) run(host string, fn func() error) error {
 	if !ok {
 		return fmt.Errorf("the network has no host %q", host)
 	}
+
 	return restoringNamespace(func() error {
 		if err := netns.Set(ns); err != nil {
 			return fmt.Errorf("entering the namespace of %q: %w", host, err)
@@ -63,6 +65,7 @@ func restoringNamespace(fn func() error) (err error) {
 		return fmt.Errorf("opening the current network namespace: %w", err)
 	}
 	defer original.Close() //nolint:errcheck // the handle is read-only
+
 	defer func() {
 		if restoreErr := netns.Set(original); restoreErr != nil {
 			err = errors.Join(err, fmt.Errorf("restoring the network namespace: %w", restoreErr))
@@ -70,5 +73,6 @@ func restoringNamespace(fn func() error) (err error) {
 		}
 		runtime.UnlockOSThread()
 	}()
+
 	return fn()
 }

@@ -23,6 +23,7 @@ func Open(ctx context.Context, cfg Config) (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := newNetwork(cfg, hosts)
 	if err := n.openDevices(ctx, hosts); err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -49,15 +50,18 @@ func (n *Network) openDevices(ctx context.Context, hosts []*host) error {
 			inNamespace = append(inNamespace, h)
 		}
 	}
+
 	d, err := openHarnessDevice(inHarness)
 	if err != nil {
 		return fmt.Errorf("opening the device of the harness: %w", err)
 	}
 	n.router.connect(d, inHarness...)
+
 	for _, h := range inNamespace {
 		if ctx.Err() != nil {
 			return fmt.Errorf("opening the network: %w", context.Cause(ctx))
 		}
+
 		d, err := n.namespaces.create(h)
 		if err != nil {
 			return fmt.Errorf("creating host %q: %w", h.Name, err)

@@ -28,10 +28,13 @@ func newDelayQueue() *delayQueue { return &delayQueue{newHead: make(chan struct{
 // add queues a copy of packet.
 func (q *delayQueue) add(due time.Time, to *port, packet []byte) {
 	p := &delayedPacket{due: due, to: to, data: bytes.Clone(packet)}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	i := sort.Search(len(q.packets), func(i int) bool { return q.packets[i].due.After(due) })
 	q.packets = slices.Insert(q.packets, i, p)
+
 	if i == 0 {
 		select {
 		case q.newHead <- struct{}{}:
@@ -44,6 +47,7 @@ func (q *delayQueue) add(due time.Time, to *port, packet []byte) {
 func (q *delayQueue) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		p, wait := q.pop()
 		if p != nil {
@@ -52,6 +56,7 @@ func (q *delayQueue) run(ctx context.Context) error {
 			}
 			continue
 		}
+
 		timer.Reset(wait)
 		select {
 		case <-timer.C:
@@ -66,13 +71,17 @@ func (q *delayQueue) run(ctx context.Context) error {
 func (q *delayQueue) pop() (*delayedPacket, time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.packets) == 0 {
 		return nil, time.Hour // add ends the wait early
 	}
+
 	p := q.packets[0]
 	if wait := time.Until(p.due); wait > 0 {
 		return nil, wait
 	}
-	q.packets[0], q.packets = nil, q.packets[1:]
+
+	q.packets[0] = nil
+	q.packets = q.packets[1:]
 	return p, 0
 }

@@ -57,6 +57,7 @@ func runChild() (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("finding the executable: %w", err)
 	}
+
 	cmd := &exec.Cmd{
 		Path:        program,
 		Args:        os.Args,
@@ -66,6 +67,7 @@ func runChild() (int, error) {
 		Stderr:      os.Stderr,
 		SysProcAttr: childAttributes(os.Geteuid(), os.Getegid()),
 	}
+
 	// Keep this OS thread alive while the child process runs. Because of Pdeathsig, the kernel kills the child as soon
 	// as the thread that started the child exits.
 	runtime.LockOSThread()
@@ -80,6 +82,7 @@ func runChild() (int, error) {
 		close(signals)
 		forwarder.Wait()
 	}()
+
 	if err := cmd.Start(); err != nil {
 		return 0, withNamespaceAdvice(err)
 	}
@@ -88,6 +91,7 @@ func runChild() (int, error) {
 			_ = cmd.Process.Signal(s) // the child may have exited
 		}
 	})
+
 	if err := cmd.Wait(); cmd.ProcessState == nil {
 		return 0, fmt.Errorf("waiting for the child process: %w", err)
 	}
@@ -110,6 +114,7 @@ func childAttributes(uid, gid int) *syscall.SysProcAttr {
 		// the terminal, and once forwarded by the parent.
 		Setpgid: true,
 	}
+
 	if uid != 0 {
 		attr.Cloneflags = unix.CLONE_NEWUSER
 		attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}

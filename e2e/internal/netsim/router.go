@@ -56,8 +56,10 @@ func (r *router) connect(d device, hosts ...*host) {
 	random := rand.New(rand.NewPCG(r.seed, uint64(len(r.ports)))) //nolint:gosec // faults must be repeatable
 	p := &port{name: hosts[0].Name, device: d, random: random}
 	r.ports = append(r.ports, p)
+
 	for _, h := range hosts {
-		h.port, r.hosts[h.addr] = p, h
+		h.port = p
+		r.hosts[h.addr] = h
 	}
 }
 
@@ -71,6 +73,7 @@ func (r *router) run(ctx context.Context) error {
 			return p.device.SetReadDeadline(time.Unix(1, 0)) // interrupts receive
 		})
 	}
+
 	g.Go(func() error { return r.delayed.run(ctx) })
 	return g.Wait()
 }
@@ -87,6 +90,7 @@ func (r *router) receive(p *port) error {
 		if err != nil {
 			return fmt.Errorf("receiving a packet from %s: %w", p.name, err)
 		}
+
 		if err := r.route(p, buf[:n]); err != nil {
 			return err
 		}
@@ -96,12 +100,15 @@ func (r *router) receive(p *port) error {
 // route delivers, queues or drops one packet. The caller may reuse packet afterwards.
 func (r *router) route(source *port, packet []byte) error {
 	h := parseHeader(packet)
-	from, to := r.hosts[h.from], r.hosts[h.to]
+	from := r.hosts[h.from]
+	to := r.hosts[h.to]
 	if from == nil || to == nil || from.port != source {
 		return nil // for example, IPv6 neighbour discovery
 	}
+
 	for _, delay := range r.impair(from, to, h.service) {
-		if delay += r.latency(from, to); delay > 0 {
+		delay += r.latency(from, to)
+		if delay > 0 {
 			r.delayed.add(time.Now().Add(delay), to.port, packet)
 		} else if err := to.port.send(packet); err != nil {
 			return err
@@ -114,6 +121,7 @@ func (r *router) route(source *port, packet []byte) error {
 func (r *router) impair(from, to *host, service Service) []time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var matching []*ActiveFault
 	for _, f := range r.faults {
 		if f.matches(from, to, service) {

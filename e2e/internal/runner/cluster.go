@@ -99,16 +99,24 @@ func (l *lifetime) end(t testing.TB) {
 }
 
 func (c *Cluster) start(options Options) {
-	t, config := c.lifetime, ClusterConfig{}
+	t := c.lifetime
+	config := ClusterConfig{}
 	if c.config != nil {
 		config = *c.config
 	}
+
 	c.makeDir(t)
 	c.startNetwork(t, config, options.Seed)
 	c.startDatabases(t, config)
+
 	nodes := cluster.Config{
-		Regions: Regions(), HostOf: c.hostOf, Counting: options.Counting, Dir: filepath.Join(c.dir, "nodes"),
-		DatabaseURL: c.socketURL(t), DatabaseURLOf: func(node string) string { return c.nodeURL(t, node) }, FollowerURLOf: c.standbyURL,
+		Regions:       Regions(),
+		HostOf:        c.hostOf,
+		Counting:      options.Counting,
+		Dir:           filepath.Join(c.dir, "nodes"),
+		DatabaseURL:   c.socketURL(t),
+		DatabaseURLOf: func(node string) string { return c.nodeURL(t, node) },
+		FollowerURLOf: c.standbyURL,
 		// Tombstones and change log entries expire quickly, so that scenarios also exercise the jobs that delete them.
 		// Idempotency keys last longer than a scenario, because a node must recognize any request that a client
 		// repeats.
@@ -118,6 +126,7 @@ func (c *Cluster) start(options Options) {
 	if config.ConfigureNodes != nil {
 		config.ConfigureNodes(t, &nodes)
 	}
+
 	c.Cluster = testcluster.StartWithProductDefaults(t, nodes)
 	require.NoError(t, stored.KeepDeletedChanges(t.Context(), nodes.DatabaseURL))
 	t.Cleanup(c.drainNodes)
@@ -130,10 +139,12 @@ func (c *Cluster) drainNodes() {
 	if t.failed {
 		return
 	}
+
 	c.HTTP.CloseIdleConnections() // a draining node waits for its clients to disconnect
 	for _, client := range c.clients {
 		client.CloseIdleConnections()
 	}
+
 	ForEach(c.Nodes(), func(n *cluster.Node) { assert.NoError(t, n.Terminate(context.WithoutCancel(t.Context()))) })
 	for _, n := range c.Nodes() {
 		if !assert.NoError(t, n.Err(), "the exit of %s", n.Name()) {
@@ -146,6 +157,7 @@ func (c *Cluster) makeDir(t testing.TB) {
 	var err error
 	c.dir, err = os.MkdirTemp("", "likewise-scenarios-") //nolint:usetesting // the folder must survive a failed test
 	require.NoError(t, err)
+
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("the logs and the history are in %s", c.dir)
@@ -169,9 +181,11 @@ func (c *Cluster) startNetwork(t testing.TB, config ClusterConfig, seed uint64) 
 			}
 		}
 	}
+
 	var err error
 	c.Network, err = netsim.Open(t.Context(), netsim.Config{Hosts: hosts, RTT: 40 * time.Millisecond, Seed: seed})
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var router sync.WaitGroup
 	router.Go(func() { err = c.Network.Run(ctx) })
@@ -206,7 +220,8 @@ func (c *Cluster) workloadRegions() (regions []workload.Region) {
 	for _, name := range Regions() {
 		region := workload.Region{Name: name, NodeNames: nodeNames(name)}
 		for _, n := range c.NodesIn(name) {
-			region.Addrs, region.OpsAddrs = append(region.Addrs, n.Addr()), append(region.OpsAddrs, n.OpsAddr())
+			region.Addrs = append(region.Addrs, n.Addr())
+			region.OpsAddrs = append(region.OpsAddrs, n.OpsAddr())
 		}
 		regions = append(regions, region)
 	}
@@ -217,11 +232,13 @@ func (c *Cluster) workloadRegions() (regions []workload.Region) {
 func (c *Cluster) awaitServing(t testing.TB) {
 	const video = "healthcheck"
 	c.AwaitHealthy(t)
+
 	recorder := c.NewRecorder(t)
 	for _, n := range c.Nodes() {
 		like := testcluster.Set(workload.Key{Video: video, User: storage.UserID(rand.Text())}, storage.Like)
 		wait.Until(t, n.Name()+" accepts a write", func() bool { return recorder.Do(t.Context(), n, like).Outcome == workload.OK })
 	}
+
 	written := time.Now() // the primary runs on this machine, so it has the same clock
 	for _, n := range c.NodesOutside(PrimaryRegion) {
 		wait.Until(t, n.Name()+" shows fresh counts from its standby", func() bool {

@@ -51,8 +51,11 @@ func (s *ScenarioContext) Do(ctx context.Context, n *cluster.Node, op workload.O
 	if err != nil {
 		return err
 	}
-	op.Node, op.Region = n.Name(), n.Region()
+
+	op.Node = n.Name()
+	op.Region = n.Region()
 	op = workload.Send(verify.WithToken(ctx, token), s.Client(n), s.history.Began(), op)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	op.Client = -2 - len(s.extraOps) // a new client number for each call; History.ReadBack uses -1
@@ -71,12 +74,14 @@ func (s *ScenarioContext) Within(limit time.Duration, event string, attempt func
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(s.T.Context(), s.Timeout(limit))
 	defer cancel()
+
 	for {
 		err := attempt(ctx)
 		if err == nil {
 			s.checkTime("the time until "+event, time.Since(start), limit)
 			return true
 		}
+
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
@@ -102,6 +107,7 @@ func (s *ScenarioContext) checkTime(name string, took, limit time.Duration) {
 	if s.options.LogTimeLimits {
 		report = s.T.Logf
 	}
+
 	if limit > 0 && took > limit {
 		report("%s was %s; the limit is %s", name, took.Round(time.Millisecond), limit)
 	}
@@ -153,7 +159,9 @@ func (s *ScenarioContext) OpenStore() *sqlstore.Store {
 // HomedAt returns a predicate for [Fault.Affects] that selects the keys whose home node is one of the given nodes. A
 // key's home node is the node that normally commits the key's writes.
 func (s *ScenarioContext) HomedAt(nodes ...*cluster.Node) func(region string, key workload.Key) bool {
-	names, homes := Names(nodes), map[routing.Slot]string{}
+	names := Names(nodes)
+	homes := map[routing.Slot]string{}
+
 	return func(_ string, key workload.Key) bool {
 		slot := routing.SlotOf(string(key.Video), string(key.User))
 		if homes[slot] == "" {

@@ -44,11 +44,15 @@ func (c *Cluster) startDatabases(t testing.TB, config ClusterConfig) {
 	for _, region := range StandbyRegions() {
 		host := StandbyHost(region)
 		c.standbys[region], err = c.primary.Standby(ctx, postgres.StandbyOptions{
-			Name: region, Host: c.Network.Addr(host).String(), Port: int(netsim.Database.Port()),
-			Within: c.Network.Within(host), LogFile: filepath.Join(c.dir, host+".log"),
+			Name:    region,
+			Host:    c.Network.Addr(host).String(),
+			Port:    int(netsim.Database.Port()),
+			Within:  c.Network.Within(host),
+			LogFile: filepath.Join(c.dir, host+".log"),
 		})
 		require.NoError(t, err)
 	}
+
 	require.NoError(t, c.primary.CreateDatabase(ctx, Database))
 	if config.SynchronousReplication {
 		require.NoError(t, c.primary.Set(ctx, "synchronous_standby_names", "ANY 1 (*)"))
@@ -62,10 +66,12 @@ func (c *Cluster) primaryOptions(config ClusterConfig) postgres.Options {
 	o := postgres.FromEnvironment()
 	o.URL = "" // scenarios cannot crash an external server
 	o.Durability = postgres.CrashSafe
-	o.Host, o.Port = c.Network.Addr(PrimaryHost).String(), int(netsim.Database.Port())
+	o.Host = c.Network.Addr(PrimaryHost).String()
+	o.Port = int(netsim.Database.Port())
 	o.Within = c.Network.Within(PrimaryHost)
 	o.Networks = []netip.Prefix{netip.MustParsePrefix("10.77.0.0/16")} // all simulated hosts
 	o.LogFile = filepath.Join(c.dir, PrimaryHost+".log")
+
 	// With the default timeouts, replication would need a minute to resume after a long partition.
 	o.Settings = map[string]string{"wal_sender_timeout": "5s", "wal_receiver_timeout": "5s"}
 	if config.SmallDisk {
@@ -80,6 +86,7 @@ func (c *Cluster) primaryOptions(config ClusterConfig) postgres.Options {
 func (c *Cluster) startProxies(t testing.TB) {
 	target, err := pgproxy.Target(c.primary.URL(Database))
 	require.NoError(t, err)
+
 	c.proxies = map[string]*pgproxy.Proxy{}
 	for _, region := range Regions() {
 		for _, node := range nodeNames(region) {
@@ -102,6 +109,7 @@ func (c *Cluster) nodeURL(t testing.TB, node string) string {
 	for _, region := range StandbyRegions() {
 		u.Host += "," + parseURL(t, c.standbyURL(region)).Host
 	}
+
 	query := u.Query()
 	query.Set("target_session_attrs", "read-write")
 	u.RawQuery = query.Encode()
@@ -126,6 +134,7 @@ func (c *Cluster) socketURL(t testing.TB) string {
 			query.Set(name, query.Get(name)+","+standby.Get(name))
 		}
 	}
+
 	query.Set("target_session_attrs", "primary")
 	u.RawQuery = query.Encode()
 	return u.String()

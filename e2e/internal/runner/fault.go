@@ -47,15 +47,20 @@ type ActiveFault struct {
 func (s *ScenarioContext) Inject(fault Fault) *ActiveFault {
 	s.T.Helper()
 	require.NotNil(s.T, fault.Proof, "the fault %q needs a Proof", fault.Name)
+
 	ctx, cancel := context.WithTimeout(s.T.Context(), faultTimeout)
 	defer cancel()
+
 	f := &ActiveFault{s: s, fault: fault, injectStart: s.history.Now()}
 	s.faults = append(s.faults, f) // a failed injection may have broken something, so it is healed too
+
 	s.T.Logf("%5.1fs inject: %s", f.injectStart.Seconds(), fault.Name)
 	if fault.Inject != nil {
 		require.NoError(s.T, fault.Inject(ctx), "injecting %q", fault.Name)
 	}
-	f.injected, f.injectEnd = true, s.history.Now()
+
+	f.injected = true
+	f.injectEnd = s.history.Now()
 	return f
 }
 
@@ -76,12 +81,15 @@ func (f *ActiveFault) Heal() {
 		return
 	}
 	f.healed = true
+
 	ctx, cancel := context.WithTimeout(t.Context(), faultTimeout)
 	defer cancel()
 	defer f.remove(ctx) // runs even if Proof stops the test
+
 	if !f.injected {
 		return
 	}
+
 	evidence, err := f.fault.Proof(ctx)
 	if err != nil {
 		t.Errorf("the fault %q did not take effect: %v", f.fault.Name, err)

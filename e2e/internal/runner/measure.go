@@ -42,6 +42,7 @@ func (m *measurements) String() string {
 func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFault, at timeline) *measurements {
 	m := &measurements{}
 	m.countOutcomes(ops, reads, at.start)
+
 	samples := check.Samples(ops, nil)
 	var unavailableRegions []string
 	for _, f := range faults {
@@ -52,6 +53,7 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 		m.failoverTime = max(m.failoverTime, took)
 		unavailableRegions = append(unavailableRegions, f.fault.UnavailableRegions...)
 	}
+
 	m.recoveryTime, m.recovered = check.RecoveryTime(samples, at.healedAt, steadyPeriod, Regions()...)
 
 	// Ignore a client's calls to other regions when measuring availability. Such calls are so rare that the gaps
@@ -60,6 +62,7 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	remote := func(s check.OpSample) bool { return s.Region != regions[s.Client%len(regions)] }
 	exempt := func(s check.OpSample) bool { return remote(s) || slices.Contains(unavailableRegions, s.Region) }
 	remoteCalls := slices.DeleteFunc(slices.Clone(samples), func(s check.OpSample) bool { return !remote(s) })
+
 	m.unavailability = check.MaxUnavailability(slices.DeleteFunc(samples, exempt), at.start, at.end, remoteCalls...)
 	m.countsUnavailability = check.MaxUnavailability(slices.DeleteFunc(check.Samples(nil, reads), remote), at.start, at.end)
 	return m
@@ -78,6 +81,7 @@ func (m *measurements) countOutcomes(ops []workload.Op, reads []workload.CountRe
 			m.served++
 		}
 	}
+
 	for _, read := range reads {
 		if read.Return >= start && read.MustSucceed() && !read.Retried && read.Outcome != workload.OK {
 			m.failedCountReads++
@@ -96,6 +100,7 @@ func (f *ActiveFault) failoverTime(samples []check.OpSample) (longest time.Durat
 			byRegion[s.Region] = append(byRegion[s.Region], s)
 		}
 	}
+
 	for _, affected := range byRegion {
 		took, served := check.FailoverTime(affected, f.injectStart)
 		if !served {
@@ -107,12 +112,13 @@ func (f *ActiveFault) failoverTime(samples []check.OpSample) (longest time.Durat
 }
 
 // awaitSteadyState waits until every region serves operations and no operation has failed for steadyPeriod. It
-// considers only operations that returned after the time [since]. It returns false if it times out.
+// considers only operations that returned after the time since. It returns false if it times out.
 func (s *ScenarioContext) awaitSteadyState(since, limit time.Duration) bool {
 	var samples []check.OpSample
 	seen := 0
 	for deadline := time.Now().Add(s.Timeout(limit)); time.Now().Before(deadline); {
 		s.Sleep(200 * time.Millisecond)
+
 		ops := s.history.OpsSince(seen)
 		seen += len(ops)
 		for _, op := range ops {
@@ -120,6 +126,7 @@ func (s *ScenarioContext) awaitSteadyState(since, limit time.Duration) bool {
 				since = max(since, op.Return)
 			}
 		}
+
 		samples = slices.DeleteFunc(append(samples, check.Samples(ops, nil)...), func(s check.OpSample) bool { return s.Return <= since })
 		if _, ok := check.RecoveryTime(samples, since, steadyPeriod, Regions()...); ok {
 			return true
@@ -136,13 +143,16 @@ func (l Limits) withDefaults() Limits {
 
 // checkLimits fails the test if the workload exceeded a limit, or never recovered.
 func (s *ScenarioContext) checkLimits(m *measurements, limits Limits) {
-	t, limits := s.T, limits.withDefaults()
+	t := s.T
+	limits = limits.withDefaults()
+
 	for _, fault := range m.noFailover {
 		t.Errorf("after the fault %q, a region never served an affected operation", fault)
 	}
 	if !m.recovered {
 		t.Errorf("the workload did not recover after all faults were healed")
 	}
+
 	if limits.NoFailures && len(m.failed) > 0 {
 		t.Errorf("%d operations failed; the first is %s", len(m.failed), describe(m.failed[0]))
 	}
@@ -150,8 +160,10 @@ func (s *ScenarioContext) checkLimits(m *measurements, limits Limits) {
 		t.Errorf("%d count reads failed", m.failedCountReads)
 	}
 	if (limits.NoUnknown || limits.MaxUnknown > 0) && len(m.unknown) > limits.MaxUnknown {
-		t.Errorf("%d operations have an unknown outcome; the limit is %d; the first is %s", len(m.unknown), limits.MaxUnknown, describe(m.unknown[0]))
+		t.Errorf("%d operations have an unknown outcome; the limit is %d; the first is %s",
+			len(m.unknown), limits.MaxUnknown, describe(m.unknown[0]))
 	}
+
 	s.checkTime("the failover time", m.failoverTime, limits.FailoverTime)
 	s.checkTime("the recovery time", m.recoveryTime, limits.RecoveryTime)
 	s.checkUnavailability("Sets and Gets", m.unavailability, limits.MaxUnavailability)

@@ -110,9 +110,11 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 			r.stopCluster(t)
 		}
 	})
+
 	r.useCluster(t, scenario.Cluster)
 	s := r.newContext(t, scenario.Name)
 	require.NotContains(t, s.changeLog.verified, s.Prefix, "two scenarios have the same name")
+
 	stopWorkload := s.startWorkload(scenario)
 	require.True(t, s.awaitSteadyState(0, 30*time.Second), "the workload fails before any fault is injected")
 
@@ -130,17 +132,22 @@ func (r *Runner) check(s *ScenarioContext, scenario Scenario, start time.Duratio
 	for _, f := range s.faults {
 		healedAt = max(healedAt, f.healedAt)
 	}
+
 	s.awaitSteadyState(healedAt, scenario.Limits.withDefaults().RecoveryTime+2*steadyPeriod)
 	end := s.history.Now()
 	stopWorkload()
 
 	measured := measure(s.history.Ops(), s.history.CountReads(), s.faults, timeline{start, healedAt, end})
 	s.checkLimits(measured, scenario.Limits)
+
 	checked := s.verify()
 	s.T.Logf("result: %s; %s", measured, totalsOf(checked))
 	s.checkViolations(checked.Violations, scenario.ExpectLostWrites)
+
 	if scenario.ExpectLostWrites {
-		checked.Violations, checked.Drift = nil, 0 // the summary counts only unexpected violations
+		// The summary counts only unexpected violations.
+		checked.Violations = nil
+		checked.Drift = 0
 	}
 	r.total = r.total.plus(totalsOf(checked))
 }
@@ -169,24 +176,44 @@ func (r *Runner) stopCluster(t testing.TB) {
 func (r *Runner) newContext(t testing.TB, name string) *ScenarioContext {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, name)
+
 	return &ScenarioContext{
-		Cluster: r.cluster, T: t, Prefix: name + "-", options: r.options,
-		Rand: rand.New(rand.NewPCG(r.options.Seed, hash.Sum64())), //nolint:gosec // the choices must be repeatable
+		Cluster: r.cluster,
+		T:       t,
+		Prefix:  name + "-",
+		options: r.options,
+		Rand:    rand.New(rand.NewPCG(r.options.Seed, hash.Sum64())), //nolint:gosec // the choices must be repeatable
 	}
 }
 
 func (s *ScenarioContext) startWorkload(scenario Scenario) (stop func()) {
 	// The load is light enough for a machine with two cores.
 	cfg := workload.Config{
-		Seed: s.Rand.Uint64(), RunID: "-" + scenario.Name, VideoPrefix: s.Prefix,
-		Regions: s.workloadRegions(), HTTPClient: s.regionClient,
-		ClientsPerRegion: 8, Rate: 400, Videos: 30, UsersPerClient: 8,
-		AttemptTimeout: 3 * time.Second, MaxAttempts: 4,
+		Seed:             s.Rand.Uint64(),
+		RunID:            "-" + scenario.Name,
+		VideoPrefix:      s.Prefix,
+		Regions:          s.workloadRegions(),
+		HTTPClient:       s.regionClient,
+		ClientsPerRegion: 8,
+		Rate:             400,
+		Videos:           30,
+		UsersPerClient:   8,
+		AttemptTimeout:   3 * time.Second,
+		MaxAttempts:      4,
 		Mix: workload.Mix{
-			ContendedKeys: 6, ContendedShare: 0.1, ConditionalShare: 0.15, ReplayShare: 0.03, LikeOnlyShare: 0.05,
-			RecordCountReads: true, CountReadShare: 0.1, BatchShare: 0.2, TokenShare: 0.2, MaxStalenessShare: 0.2,
+			ContendedKeys:     6,
+			ContendedShare:    0.1,
+			ConditionalShare:  0.15,
+			ReplayShare:       0.03,
+			LikeOnlyShare:     0.05,
+			RecordCountReads:  true,
+			CountReadShare:    0.1,
+			BatchShare:        0.2,
+			TokenShare:        0.2,
+			MaxStalenessShare: 0.2,
 		},
 	}
+
 	if scenario.ConfigureWorkload != nil {
 		scenario.ConfigureWorkload(&cfg)
 	}
@@ -195,10 +222,12 @@ func (s *ScenarioContext) startWorkload(scenario Scenario) (stop func()) {
 		cfg.Mix.AdminToken, err = testcluster.Token("operator", auth.ScopeAdmin)
 		require.NoError(s.T, err)
 	}
+
 	s.initialPids = map[string]int{}
 	for _, n := range s.Nodes() {
 		s.initialPids[n.Name()] = n.Pid()
 	}
+
 	s.T.Cleanup(s.saveHistoryOnFailure) // runs after the cleanup that stops the workload
 	s.workload, stop = s.RunWorkload(s.T, cfg)
 	s.history = s.workload.History()

@@ -54,7 +54,7 @@ func TestScenarioFailsWhenConditionIsNotMetInTime(t *testing.T) {
 }
 
 // outage builds a synthetic history of 10 s with a fault from 2 s to 4 s, and returns the history's measurements. The
-// operations of the region "us" have the given outcome from 2 s to the time in the parameter [until]. All other
+// operations of the region "us" have the given outcome from 2 s to the time in the parameter until. All other
 // operations succeed.
 func outage(outcome workload.Outcome, until time.Duration, fault Fault) *measurements {
 	var ops []workload.Op
@@ -109,7 +109,7 @@ func TestScenarioFailsWhenCheckersFindAViolation(t *testing.T) {
 
 func TestChangeLogVerifierDetectsGapsAndBadChanges(t *testing.T) {
 	const slot = storage.Slot(9)
-	// The function [part] builds a section of one slot's change log, with matching stored rows and counts. The map
+	// The function part builds a section of one slot's change log, with matching stored rows and counts. The map
 	// [videos] defines the log entries: each is a first like of the given video at the given offset.
 	part := func(head int64, videos map[int64]storage.VideoID) check.Snapshot {
 		s := check.Snapshot{Heads: map[storage.Slot]int64{slot: head}, Shards: map[check.ShardKey]storage.Tally{}}

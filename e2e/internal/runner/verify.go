@@ -22,8 +22,10 @@ import (
 // verify waits until the database has finished all in-flight writes. It then checks the history of operations, the
 // counts and the change log.
 func (s *ScenarioContext) verify() testcluster.Result {
-	ctx, url := s.T.Context(), s.Config.DatabaseURL
+	ctx := s.T.Context()
+	url := s.Config.DatabaseURL
 	require.NoError(s.T, stored.Settle(ctx, url))
+
 	snapshot, err := stored.SnapshotSince(ctx, url, s.changeLog.next, s.Prefix)
 	require.NoError(s.T, err)
 	videos, logViolations := s.changeLog.verify(snapshot, s.Prefix)
@@ -34,8 +36,14 @@ func (s *ScenarioContext) verify() testcluster.Result {
 			restarted = append(restarted, n.Name())
 		}
 	}
+
 	result := s.Check(s.T, s.history, testcluster.CheckOptions{
-		Ops: s.extraOps, Videos: videos, RestartedNodes: restarted, TombstonesSwept: true, DatabaseSettled: true, RestoredAt: s.restoredAt,
+		Ops:             s.extraOps,
+		Videos:          videos,
+		RestartedNodes:  restarted,
+		TombstonesSwept: true,
+		DatabaseSettled: true,
+		RestoredAt:      s.restoredAt,
 	})
 	result.Violations = append(result.Violations, logViolations...)
 	return result
@@ -47,6 +55,7 @@ func (s *ScenarioContext) checkViolations(violations []check.Violation, expectLo
 	showsLostWrite := func(v check.Violation) bool {
 		return v.Rule == check.NotLinearizable || v.Rule == check.VersionDecreased
 	}
+
 	switch {
 	case expectLostWrites && !slices.ContainsFunc(violations, showsLostWrite):
 		s.T.Errorf("the checkers detected no lost write")
@@ -69,13 +78,15 @@ type changeLogVerifier struct {
 // the scenario's changed videos and the violations.
 func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos []storage.VideoID, violations []check.Violation) {
 	violations = check.Gaps(part, v.next)
+
 	own := part
 	own.Changes = nil
 	for _, change := range part.Changes {
 		hasPrefix := func(prefix string) bool { return strings.HasPrefix(string(change.Key.Video), prefix) }
 		switch {
 		case hasPrefix(prefix):
-			own.Changes, videos = append(own.Changes, change), append(videos, change.Key.Video)
+			own.Changes = append(own.Changes, change)
+			videos = append(videos, change.Key.Video)
 		case slices.ContainsFunc(v.verified, hasPrefix):
 			violations = append(violations, check.Violation{
 				Rule: check.BadChange, Subject: change.Key.String(),
@@ -83,7 +94,9 @@ func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos [
 			})
 		}
 	}
-	v.next, v.verified = part.Heads, append(v.verified, prefix)
+
+	v.next = part.Heads
+	v.verified = append(v.verified, prefix)
 	return videos, append(violations, check.Replay(own)...)
 }
 
@@ -111,15 +124,19 @@ func (s *ScenarioContext) saveHistoryOnFailure() {
 	if !s.T.Failed() || s.history == nil {
 		return
 	}
+
 	ops := slices.Concat(s.history.Ops(), s.extraOps)
 	slices.SortStableFunc(ops, func(a, b workload.Op) int { return cmp.Compare(a.Call, b.Call) })
+
 	var opLines, readLines bytes.Buffer
 	for _, op := range ops {
 		fmt.Fprintln(&opLines, describe(op))
 	}
 	for _, read := range s.history.CountReads() {
-		fmt.Fprintf(&readLines, "%s, called at %s: %s; %s, source %s, error %v\n", read.Video, read.Call, read, read.Outcome, read.Source, read.Err)
+		fmt.Fprintf(&readLines, "%s, called at %s: %s; %s, source %s, error %v\n",
+			read.Video, read.Call, read, read.Outcome, read.Source, read.Err)
 	}
+
 	assert.NoError(s.T, os.WriteFile(filepath.Join(s.dir, "operations.txt"), opLines.Bytes(), 0o600))
 	assert.NoError(s.T, os.WriteFile(filepath.Join(s.dir, "count-reads.txt"), readLines.Bytes(), 0o600))
 }
