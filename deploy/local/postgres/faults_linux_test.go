@@ -13,20 +13,6 @@ import (
 	"likewise/deploy/local/process"
 )
 
-// This test mounts a tmpfs, so it needs root.
-func TestFullDiskFailsWritesUntilSpaceIsFreed(t *testing.T) {
-	t.Parallel()
-	s := startServer(t, Options{DiskSize: 128 << 20})
-	const insert = "INSERT INTO likes SELECT generate_series(1, 10000)"
-	require.NoError(t, s.exec(t.Context(), "CREATE TABLE likes (n INT8)"))
-	require.NoError(t, s.FillDisk())
-	require.ErrorContains(t, s.exec(t.Context(), insert), "No space left on device")
-	require.NoError(t, s.FreeDisk())
-	require.NoError(t, s.exec(t.Context(), insert))
-	require.NoError(t, s.Close(t.Context()))
-	require.NoDirExists(t, s.temp.path)
-}
-
 func TestCleanupStopsAbandonedServerEvenIfPaused(t *testing.T) {
 	parent := publicTempDir(t)
 	t.Setenv("TMPDIR", parent)

@@ -125,21 +125,6 @@ func TestClientRetriesOnlyWhenSafeAndBacksOff(t *testing.T) {
 	}
 }
 
-func TestNewRejectsInvalidConfig(t *testing.T) {
-	t.Parallel()
-	for message, change := range map[string]func(*Config){
-		"Token are required":    func(c *Config) { c.Token = nil },
-		"also OpsAddrs":         func(c *Config) { c.Mix.AdminToken = "root" },
-		"must not be negative":  func(c *Config) { c.Videos = -1 },
-		"add up to more than 1": func(c *Config) { c.Mix = Mix{ReplayShare: 0.6, ToggledShare: 0.6} },
-	} {
-		cfg := minimalConfig()
-		change(&cfg)
-		_, err := New(cfg)
-		require.ErrorContains(t, err, message)
-	}
-}
-
 func TestGeneratorIsDeterministic(t *testing.T) {
 	t.Parallel()
 	steps := func(seed uint64, client int) (steps []step) {

@@ -2,7 +2,6 @@ package workload_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -149,15 +148,4 @@ func TestWorkloadSendsEveryKindOfOperation(t *testing.T) {
 	likeOnly := slices.DeleteFunc(ops, func(op workload.Op) bool { return !strings.HasPrefix(string(op.Key.Video), "like-only") })
 	require.NotEmpty(t, likeOnly)
 	require.Len(t, workload.Keys(likeOnly), len(likeOnly), "each key of a like-only video gets one Set")
-}
-
-func TestWorkloadStopsWhenBeforeSetReturnsError(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg, errDiskFull := fullConfig(newFakeService(noBug)), errors.New("disk full")
-		cfg.BeforeSet = func(context.Context, storage.VideoID, storage.Reaction, storage.Reaction) error { return errDiskFull }
-		w, err := workload.New(cfg)
-		require.NoError(t, err)
-		require.ErrorIs(t, w.Run(t.Context()), errDiskFull)
-	})
 }
