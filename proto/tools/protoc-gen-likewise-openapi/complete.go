@@ -22,13 +22,19 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 	if err != nil {
 		return fmt.Errorf("read common.yaml: %w", err)
 	}
-	doc.Info, doc.Servers, doc.Security, doc.Tags = common.Info, common.Servers, common.Security, common.Tags
+
+	doc.Info = common.Info
+	doc.Servers = common.Servers
+	doc.Security = common.Security
+	doc.Tags = common.Tags
+
 	messages := doc.Components.Schemas
 	doc.Components = common.Components
 	for name, schema := range messages {
 		tidySchema(schema.Value)
 		doc.Components.Schemas[name] = schema
 	}
+
 	methods := make(map[string]*protogen.Method)
 	for _, file := range files {
 		for _, service := range file.Services {
@@ -37,6 +43,7 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 			}
 		}
 	}
+
 	for path, item := range doc.Paths.Map() {
 		for verb, op := range item.Operations() {
 			method := methods[op.OperationID]
@@ -46,11 +53,14 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 			if verb == http.MethodGet && item.Post != nil {
 				op.OperationID += "ByQuery" // operation ids must be unique, and the POST of this path keeps the plain id
 			}
-			if err := (&operation{op: op, isGet: verb == http.MethodGet, method: method, schemas: doc.Components.Schemas}).complete(); err != nil {
+
+			binding := &operation{op: op, isGet: verb == http.MethodGet, method: method, schemas: doc.Components.Schemas}
+			if err := binding.complete(); err != nil {
 				return fmt.Errorf("%s %s: %w", verb, path, err)
 			}
 		}
 	}
+
 	for path, item := range common.Paths.Map() {
 		doc.Paths.Set(path, item)
 	}
@@ -74,12 +84,14 @@ func (o *operation) complete() error {
 			inPath[p.Value.Name] = true
 		}
 	}
+
 	if err := o.constrain(inPath); err != nil {
 		return err
 	}
+
 	o.addHeaders()
 	o.addResponses()
-	if strings.HasSuffix(o.method.GoName, "GetCounts") {
+	if o.readsCounts() {
 		// The token is optional: counts need a token only on a node with --private-counts.
 		o.op.Security = &openapi3.SecurityRequirements{{}, {"token": {}}}
 	}
@@ -93,6 +105,7 @@ func (o *operation) constrain(inPath map[string]bool) error {
 	for _, field := range o.method.Input.Fields {
 		fields[field.Desc.JSONName()] = field
 	}
+
 	for _, p := range o.op.Parameters {
 		if err := constrain(p.Value.Schema.Value, fields[p.Value.Name]); err != nil {
 			return err
@@ -104,14 +117,15 @@ func (o *operation) constrain(inPath map[string]bool) error {
 	if o.op.RequestBody == nil {
 		return nil
 	}
+
 	body := o.schemas[o.method.Input.GoIdent.GoName].Value
-	no := false
-	body.AdditionalProperties = openapi3.AdditionalProperties{Has: &no}
+	body.AdditionalProperties = openapi3.AdditionalProperties{Has: new(false)}
 	for name, field := range fields {
 		if inPath[name] {
 			delete(body.Properties, name)
 			continue
 		}
+
 		if err := constrain(body.Properties[name].Value, field); err != nil {
 			return err
 		}
@@ -119,6 +133,7 @@ func (o *operation) constrain(inPath map[string]bool) error {
 			body.Required = append(body.Required, name)
 		}
 	}
+
 	slices.Sort(body.Required)
 	return nil
 }
@@ -130,13 +145,16 @@ func (o *operation) writesReaction() bool {
 
 func (o *operation) readsReaction() bool { return o.method.GoName == "GetReaction" }
 
-// hasETag reports whether the operation supports If-None-Match. Reads by GET do, except lists.
-func (o *operation) hasETag() bool { return o.isGet && strings.Contains(o.method.GoName, "Get") }
+func (o *operation) readsCounts() bool { return strings.HasSuffix(o.method.GoName, "GetCounts") }
+
+// hasETag reports whether the operation supports If-None-Match.
+func (o *operation) hasETag() bool { return o.isGet && (o.readsReaction() || o.readsCounts()) }
 
 func (o *operation) addHeaders() {
 	add := func(name string) {
 		o.op.Parameters = append(o.op.Parameters, &openapi3.ParameterRef{Ref: "#/components/parameters/" + name})
 	}
+
 	if o.writesReaction() {
 		add("IdempotencyKey")
 		add("IfMatch")
@@ -163,19 +181,20 @@ func (o *operation) addResponses() {
 	if o.method.Parent.GoName == "ReactionService" {
 		responses[429] = "Overloaded"
 	}
+	if o.method.Parent.GoName != "ReactionService" || o.readsCounts() {
+		responses[403] = "PermissionDenied"
+	}
 	if o.hasETag() {
 		responses[304] = "NotModified"
 	}
+
 	switch o.method.GoName {
-	case "GetReaction":
+	case "GetReaction", "GetCounts":
 		responses[410] = "VideoDeleted"
-	case "GetCounts":
-		maps.Copy(responses, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
-	case "BatchGetCounts", "SetVideoState", "ListReactions", "EraseUser":
-		responses[403] = "PermissionDenied"
 	case "ListChanges":
-		maps.Copy(responses, map[int]string{403: "PermissionDenied", 409: "CursorRewound", 410: "CursorExpired"})
+		maps.Copy(responses, map[int]string{409: "CursorRewound", 410: "CursorExpired"})
 	}
+
 	for status, name := range responses {
 		o.op.Responses.Set(strconv.Itoa(status), &openapi3.ResponseRef{Ref: "#/components/responses/" + name})
 	}

@@ -3,11 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -22,8 +19,8 @@ import (
 const (
 	visitorWrites   = 2048 // half of a queue of forwarded writes
 	visitorErasures = 1
-	// visitorReadIDs counts the ids in reads of own reactions, which share statements. A list needs a database connection
-	// of its own, and counts as listIDs ids. So at most two lists run at once.
+	// visitorReadIDs limits the video ids in visitors' reads of their own reactions. These reads share SQL statements.
+	// A list needs its own database connection, so it counts as listIDs ids, and at most two lists run at once.
 	visitorReadIDs = 4000
 	listIDs        = 1500
 )
@@ -54,6 +51,7 @@ func LimitCalls(cfg Config) rpc.Interceptor {
 			}
 			return cfg.Limiter.Erase(ctx, client, serve)
 		}
+
 		return serve()
 	}
 }
@@ -68,14 +66,8 @@ type callLimiter struct {
 // limits how many pages a node reads at once.
 func readProcedures() map[string]bool {
 	isRead := make(map[string]bool)
-	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto} {
-		service := file.Services().Get(0)
-		for i := range service.Methods().Len() {
-			method := service.Methods().Get(i)
-			options, _ := method.Options().(*descriptorpb.MethodOptions)
-			readOnly := options.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
-			isRead[fmt.Sprintf("/%s/%s", service.FullName(), method.Name())] = readOnly || method.IsStreamingServer()
-		}
+	for _, method := range rpc.MethodsOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto) {
+		isRead[rpc.ProcedureOf(method)] = rpc.IsReadOnly(method) || method.IsStreamingServer()
 	}
 	return isRead
 }
@@ -92,10 +84,12 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	if !authenticated && l.cfg.TrustedProxies == nil || isPrivileged(caller) {
 		return nil
 	}
+
 	misses, refreshes := l.cost(call.Request)
 	if err := l.cfg.Limiter.Read(ctx, client, misses); err != nil {
 		return err
 	}
+
 	call.SkipRefresh = refreshes > 0 && !l.cfg.Limiter.AllowRefresh(client, refreshes)
 	return nil
 }
@@ -105,8 +99,8 @@ func isPrivileged(caller auth.Caller) bool {
 	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
 }
 
-// limitLoads returns freshness with the limits of the call's client. A guest's loads get a low priority. A client that
-// has reached its rate limit on cache refreshes starts no refresh.
+// limitLoads adds the limits of the call's client to freshness. The loads of a client that is not signed in get a low
+// priority. A client that has reached its rate limit on cache refreshes starts no refresh.
 func limitLoads(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok {
 		freshness.LowPriority = call.Guest
@@ -122,6 +116,7 @@ func (l *callLimiter) readIDs(request proto.Message) int {
 	if _, isList := request.(interface{ GetPageToken() string }); isList {
 		return listIDs
 	}
+
 	ids, _ := l.cost(request)
 	return ids
 }
@@ -171,6 +166,7 @@ func visitorNetwork(ctx context.Context, proxies limits.Proxies) string {
 	if !caller.IsVisitor() {
 		return ""
 	}
+
 	call, ok := rpc.CallFrom(ctx)
 	if !ok {
 		return ""

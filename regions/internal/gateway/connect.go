@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,55 +10,60 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/rpc"
 )
 
-// connectHandlers returns a handler for each RPC, by path. Each handler serves Connect, gRPC and gRPC-Web.
-func connectHandlers(cfg Config) map[string]http.Handler {
+// serviceMethod is one RPC that a listener serves.
+type serviceMethod struct {
+	desc    protoreflect.MethodDescriptor
+	service any          // has a Go method with the RPC's name
+	connect http.Handler // serves the RPC in Connect, gRPC and gRPC-Web
+}
+
+// serviceMethods lists the RPCs of the services in cfg.
+func serviceMethods(cfg Config) []serviceMethod {
 	// connect.WithReadMaxBytes is not used, because its error code, resource_exhausted, would tell the client that the
 	// node is overloaded. exchange.Read limits the body's size instead.
 	options := connect.WithHandlerOptions(withStrictCodecs(), withGzip(), connect.WithInterceptors(cfg.Chain))
-	handlers := make(map[string]http.Handler)
-	add := func(service protoreflect.ServiceDescriptor, next http.Handler) {
-		for i := range service.Methods().Len() {
-			method := service.Methods().Get(i)
-			handlers[procedureOf(method)] = methodHandler(cfg.Observer, method, next)
+
+	var methods []serviceMethod
+	add := func(file protoreflect.FileDescriptor, service any, handler http.Handler) {
+		for _, desc := range rpc.MethodsOf(file) {
+			methods = append(methods, serviceMethod{desc, service, methodHandler(cfg.Observer, desc, handler)})
 		}
 	}
+
 	_, reactions := likewisev1connect.NewReactionServiceHandler(cfg.Reactions, options)
-	add(likewisev1.File_likewise_v1_reaction_proto.Services().ByName("ReactionService"), reactions)
+	add(likewisev1.File_likewise_v1_reaction_proto, cfg.Reactions, reactions)
+
 	if cfg.Admin != nil {
 		_, admin := likewisev1connect.NewAdminServiceHandler(cfg.Admin, options)
-		add(likewisev1.File_likewise_v1_admin_proto.Services().ByName("AdminService"), admin)
+		add(likewisev1.File_likewise_v1_admin_proto, cfg.Admin, admin)
 	}
 	if cfg.Changes != nil {
 		_, changes := likewisev1connect.NewChangeServiceHandler(cfg.Changes, options)
-		add(likewisev1.File_likewise_v1_changes_proto.Services().ByName("ChangeService"), changes)
+		add(likewisev1.File_likewise_v1_changes_proto, cfg.Changes, changes)
 	}
-	return handlers
+	return methods
 }
 
-func procedureOf(method protoreflect.MethodDescriptor) string {
-	return fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
-}
-
-const contentTypes = "application/json or application/proto (Connect), application/grpc+proto (gRPC) or application/grpc-web+proto (gRPC-Web)"
+const contentTypes = "application/json or application/proto (Connect), " +
+	"application/grpc+proto (gRPC) or application/grpc-web+proto (gRPC-Web)"
 
 // methodHandler passes the requests for one RPC to Connect's handler. It first rejects
 // the requests that Connect would misread, or would answer with status 500.
 func methodHandler(observer *rpc.Observer, method protoreflect.MethodDescriptor, next http.Handler) http.Handler {
-	options, _ := method.Options().(*descriptorpb.MethodOptions)
-	readOnly := options.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+	readOnly := rpc.IsReadOnly(method)
 	usage := "send POST with the content type " + contentTypes
 	if readOnly {
 		usage = "send GET without a body, or POST with the content type " + contentTypes
 	}
 	errorWriter := connect.NewErrorWriter()
-	return observed(observer, procedureOf(method), func(x *exchange, r *http.Request) {
+
+	return observed(observer, rpc.ProcedureOf(method), func(x *exchange, r *http.Request) {
 		var err error
 		switch {
 		case r.ProtoMajor == 1 && isGRPC(r):
@@ -80,6 +84,7 @@ func methodHandler(observer *rpc.Observer, method protoreflect.MethodDescriptor,
 			_ = errorWriter.Write(x, r, err) // fails only if the client has disconnected
 			return
 		}
+
 		x.usage = usage
 		r = r.WithContext(rpc.WithCall(r.Context(), &x.call))
 		if r.Body != http.NoBody {
@@ -103,6 +108,7 @@ func checkConnectQuery(raw string) error {
 	if err != nil {
 		return malformedQuery()
 	}
+
 	for name, values := range query {
 		switch {
 		case !slices.Contains(connectParameters, name):
@@ -113,6 +119,7 @@ func checkConnectQuery(raw string) error {
 			return invalidf("the query parameter %q is too long: send one word", name)
 		}
 	}
+
 	switch {
 	case !query.Has("encoding"):
 		return invalidf(`the query parameter "encoding" is missing: set it to json or proto`)
@@ -125,6 +132,7 @@ func checkConnectQuery(raw string) error {
 	case query.Get("base64") != "1":
 		return invalidf(`the query parameter "base64" must be 1 or absent`)
 	}
+
 	if _, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(query.Get("message"), "=")); err != nil {
 		return invalidf(`the query parameter "message" is not base64: encode it with the characters A-Z a-z 0-9 - _`)
 	}
@@ -134,6 +142,7 @@ func checkConnectQuery(raw string) error {
 // writeConnectError writes an error in Connect's JSON format. Unlike connect.ErrorWriter, it accepts any status.
 func writeConnectError(w http.ResponseWriter, status int, code connect.Code, message string) {
 	body, _ := json.Marshal(map[string]string{"code": code.String(), "message": message}) // strings cannot fail
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // fails only if the client has disconnected
@@ -143,13 +152,15 @@ const (
 	// unknownProcedure is the metric label of requests for paths that do not exist.
 	unknownProcedure = "unknown"
 
-	notFoundMessage = "this path does not exist: RPCs are at /likewise.v1.ReactionService/<Method>, and REST is under /v1/ (see /openapi.yaml); " +
+	notFoundMessage = "this path does not exist: RPCs are at /likewise.v1.ReactionService/<Method>, " +
+		"and REST is under /v1/ (see /openapi.yaml); " +
 		"AdminService, ChangeService (/v1/changes), /metrics, /debug/pprof/, reflection and Health/Watch are only on --ops-listen"
 )
 
 // unknownPathHandler returns "not found" in the protocol that the request appears to use.
 func unknownPathHandler(cfg Config) http.Handler {
 	errorWriter := connect.NewErrorWriter()
+
 	return observed(cfg.Observer, unknownProcedure, func(x *exchange, r *http.Request) {
 		x.code = connect.CodeUnimplemented
 		switch {

@@ -8,9 +8,7 @@
 //
 // Where to make a change:
 //
-//   - A new RPC needs no change here: connect.go serves every method of the services.
-//   - A new REST route is one line in rest_routes.go, and a google.api.http annotation in the
-//     .proto file. The OpenAPI document is generated from the annotation. A test compares the two.
+//   - A new RPC or REST route needs no change here. The gateway reads both from the .proto files.
 //   - A new embedded page is one line in pages.go.
 //   - A page that shows the state of the node, such as /healthz, is passed in Config.Pages.
 //   - The HTTP status of a domain error is in the error table of package rpc. problem.go

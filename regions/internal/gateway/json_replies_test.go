@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,17 +12,14 @@ import (
 	"pgregory.net/rapid"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 )
 
 // The test takes the fields from each message's descriptor, so it fails if appendJSON omits a new field.
 func TestAppendJSONEqualsProtojson(t *testing.T) {
 	t.Parallel()
-	methods := likewisev1.File_likewise_v1_reaction_proto.Services().Get(0).Methods()
-	replies := []protoreflect.FullName{"likewise.v1.ListChangesResponse"}
-	for i := range methods.Len() {
-		replies = append(replies, methods.Get(i).Output().FullName())
-	}
-	for _, name := range replies {
+	for _, method := range rpc.MethodsOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_changes_proto) {
+		name := method.Output().FullName()
 		reply, err := protoregistry.GlobalTypes.FindMessageByName(name)
 		require.NoError(t, err)
 		t.Run(string(name.Name()), rapid.MakeCheck(func(t *rapid.T) {
@@ -35,22 +31,6 @@ func TestAppendJSONEqualsProtojson(t *testing.T) {
 			require.NoError(t, err)
 			require.JSONEq(t, string(want), string(got))
 		}))
-	}
-}
-
-func BenchmarkJSONOfLargestChangesPage(b *testing.B) {
-	page := &likewisev1.ListChangesResponse{Changes: slices.Repeat([]*likewisev1.Change{{
-		Id: "7-123456-2540b2a7", VideoId: "dQw4w9WgXcQ", UserId: "0198c0de-7a11-7b0b-8a11-0123456789ab", Version: 123456,
-		PreviousReaction: likewisev1.Reaction_NONE, Reaction: likewisev1.Reaction_LIKE, Time: timestamppb.Now(), Cause: likewisev1.Cause_USER,
-	}}, 5000)}
-	for name, encode := range map[string]func([]byte, proto.Message) ([]byte, error){"appendJSON": appendJSON, "protojson": jsonOptions.MarshalAppend} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				body, err := encode(nil, page)
-				require.NoError(b, err)
-				b.SetBytes(int64(len(body)))
-			}
-		})
 	}
 }
 
@@ -95,6 +75,8 @@ func randomValue(t *rapid.T, field protoreflect.FieldDescriptor, empty protorefl
 		return protoreflect.ValueOf(rapid.String().Draw(t, name))
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOf(rapid.Bool().Draw(t, name))
+	case protoreflect.Int32Kind:
+		return protoreflect.ValueOf(rapid.Int32().Draw(t, name))
 	default: // Set panics if the field is no int64
 		return protoreflect.ValueOf(rapid.Int64().Draw(t, name))
 	}

@@ -66,15 +66,27 @@ type Config struct {
 
 // New returns the handler for one listener.
 func New(cfg Config) http.Handler {
-	m := &mux{cfg: cfg, paths: connectHandlers(cfg), rest: restHandler(cfg), unknown: unknownPathHandler(cfg)}
+	methods := serviceMethods(cfg)
+	m := &mux{
+		cfg:     cfg,
+		paths:   make(map[string]http.Handler),
+		rest:    restHandler(cfg.Observer, restRoutes(cfg.Chain, methods)),
+		unknown: unknownPathHandler(cfg),
+	}
+
+	for _, method := range methods {
+		m.paths[rpc.ProcedureOf(method.desc)] = method.connect
+	}
 	m.paths[healthCheckPath] = healthCheckHandler(cfg.Health)
 	m.paths[eventsPath] = eventsHandler(cfg)
 	for _, path := range []string{eventsPath, likewisev1connect.ReactionServiceWatchCountsProcedure} {
 		m.paths[path] = limitStream(cfg.Observer, m.paths[path])
 	}
+
 	m.paths[visitorsPath] = visitorsHandler(cfg)
 	maps.Copy(m.paths, pageHandlers(cfg))
 	maps.Copy(m.paths, cfg.Handlers)
+
 	if cfg.Admin != nil {
 		return noStore(m)
 	}
@@ -101,16 +113,19 @@ type mux struct {
 
 func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.recoverPanic(r)
+
 	size, fields := headerSize(r) // before limitEcho shortens headers
 	if guard.SmallErrors {
 		limitEcho(r)
 	}
+
 	if size > MaxHeaderBytes || fields > maxHeaderFields {
 		message := fmt.Sprintf("the URL and headers exceed %d bytes or %d fields: send fewer ids, fewer headers or a shorter token",
 			MaxHeaderBytes, maxHeaderFields)
 		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
 		return
 	}
+
 	if r.ProtoMajor == 2 {
 		w = smallFrames{w}
 	}
@@ -124,6 +139,7 @@ func (m *mux) handlerFor(path string) http.Handler {
 	if path == "/v1" || strings.HasPrefix(path, "/v1/") {
 		return m.rest
 	}
+
 	// Send a path such as /debug/pprof/heap to the handler of /debug/pprof/. Exclude paths that contain "%": a client
 	// could otherwise request /debug/pprof/%68eap to bypass a proxy that blocks /debug/pprof/heap.
 	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
@@ -145,12 +161,14 @@ func (m *mux) recoverPanic(r *http.Request) {
 		m.cfg.Observer.CountPanic()
 		m.cfg.Log.Error("request panicked", zap.String("path", r.URL.Path), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
 	}
+
 	panic(http.ErrAbortHandler) //nolint:forbidigo // net/http recovers from this panic
 }
 
 func headerSize(r *http.Request) (size, fields int) {
 	size = len(r.RequestURI)
 	fields = len(r.Trailer)
+
 	for name, values := range r.Header {
 		fields += len(values)
 		for _, value := range values {
@@ -167,6 +185,7 @@ func rawPath(u *url.URL) string {
 	if !guard.RawPath {
 		return u.Path
 	}
+
 	if u.RawPath != "" {
 		return u.RawPath
 	}

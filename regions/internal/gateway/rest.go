@@ -34,16 +34,13 @@ const (
 	replyBufferBytes = 24 << 10
 )
 
-var replyBuffers = sync.Pool{New: func() any { return new([replyBufferBytes]byte) }} //nolint:gochecknoglobals // all responses share the pool
+//nolint:gochecknoglobals // all responses share the pool
+var replyBuffers = sync.Pool{New: func() any { return new([replyBufferBytes]byte) }}
 
 // restHandler serves the REST routes. It decodes a request into its protobuf message, and then calls the interceptors
 // and the service method directly, without going through Connect's handler.
-func restHandler(cfg Config) http.Handler {
-	routes := restRoutes(cfg)
-	for _, rt := range routes {
-		rt.handler = cfg.Chain.Then(rt.handler)
-	}
-	return observed(cfg.Observer, unknownProcedure, func(x *exchange, r *http.Request) {
+func restHandler(observer *rpc.Observer, routes []*restRoute) http.Handler {
+	return observed(observer, unknownProcedure, func(x *exchange, r *http.Request) {
 		if err := serveREST(routes, x, r); err != nil {
 			x.reject(err)
 		}
@@ -55,6 +52,7 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 	if method == http.MethodHead {
 		method = http.MethodGet // net/http omits the body
 	}
+
 	// Split the path before percent-decoding it, so that an encoded slash (%2F) does not start a new segment.
 	segments := strings.Split(rawPath(r.URL), "/")
 	var allowed []string
@@ -70,6 +68,7 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 	if len(allowed) == 0 {
 		return rpc.NewError(problemNotFound, notFoundMessage)
 	}
+
 	slices.Sort(allowed)
 	if slices.Contains(allowed, http.MethodGet) {
 		allowed = append(allowed, http.MethodHead)
@@ -78,6 +77,7 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 	if method != http.MethodOptions {
 		return methodNotAllowed(x, allow)
 	}
+
 	x.call.Counted = true // OPTIONS is not a call, so no metric counts it
 	x.Header().Set("Allow", allow)
 	x.WriteHeader(http.StatusNoContent)
@@ -87,19 +87,24 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 // serve calls the route's RPC, and writes a successful response.
 func (rt *restRoute) serve(x *exchange, r *http.Request, segments []string) (err error) {
 	x.call.Procedure = rt.procedure
-	if x.call.Request, err = rt.decode(x, r, segments); err != nil {
+	x.call.Request, err = rt.decode(x, r, segments)
+	if err != nil {
 		return err
 	}
+
 	ctx := rpc.WithCall(r.Context(), &x.call)
 	if value := r.Header.Get(timeoutHeader); value != "" {
 		seconds, err := strconv.ParseFloat(value, 64)
-		if inRange := seconds >= 0 && seconds <= maxTimeoutSeconds; err != nil || !inRange { // NaN is not in range
+		inRange := seconds >= 0 && seconds <= maxTimeoutSeconds // false for NaN
+		if err != nil || !inRange {
 			return invalidf("the header %s must be a number of seconds, such as 1.5", timeoutHeader)
 		}
+
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, x.call.Began.Add(time.Duration(seconds*float64(time.Second))))
 		defer cancel()
 	}
+
 	if err := rt.handler(ctx, &x.call); err != nil {
 		return err
 	}
@@ -113,12 +118,15 @@ func writeResponse(w http.ResponseWriter, r *http.Request, message proto.Message
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
+
 	buffer, _ := replyBuffers.Get().(*[replyBufferBytes]byte)
 	defer replyBuffers.Put(buffer)
+
 	body, err := appendJSON(buffer[:0], message)
 	if err != nil {
 		return err
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	writeCompressed(w, r, body)
 	return nil
@@ -129,9 +137,11 @@ func matchesETag(ifNoneMatch []string, etag string) bool {
 	if etag == "" {
 		return false
 	}
+
 	for _, list := range ifNoneMatch {
 		for tag := range strings.SplitSeq(list, ",") {
-			if tag = rpc.PlainETag(strings.TrimSpace(tag)); tag == "*" || tag == rpc.PlainETag(etag) {
+			tag = rpc.PlainETag(strings.TrimSpace(tag))
+			if tag == "*" || tag == rpc.PlainETag(etag) {
 				return true
 			}
 		}
@@ -145,6 +155,7 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 	if err := rt.decodeQuery(r.URL.RawQuery, message); err != nil {
 		return nil, err
 	}
+
 	fields, err := readBody(body, r)
 	switch {
 	case err != nil:
@@ -161,6 +172,7 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 			return nil, err.toConnect()
 		}
 	}
+
 	for i, segment := range rt.segments {
 		if segment.field != nil {
 			if err := setPathField(message, segment.field, segments[i]); err != nil {
@@ -182,6 +194,7 @@ func setPathField(message protoreflect.Message, field protoreflect.FieldDescript
 	case message.Has(field):
 		return fieldError(field, "is in the path: leave it out of the body").toConnect()
 	}
+
 	message.Set(field, protoreflect.ValueOfString(strings.Clone(value))) // a stored id must not keep the whole URL in memory
 	return nil
 }
@@ -193,10 +206,12 @@ func (rt *restRoute) decodeQuery(query string, message protoreflect.Message) err
 		if parameter == "" {
 			continue
 		}
+
 		name, value, _ := strings.Cut(parameter, "=")
 		name, nameErr := url.QueryUnescape(name)
 		value, valueErr := url.QueryUnescape(value)
 		field := fieldByName(message.Descriptor(), name)
+
 		switch {
 		case nameErr != nil || valueErr != nil || strings.Contains(parameter, ";") || !utf8.ValidString(name) || !utf8.ValidString(value):
 			return malformedQuery()
@@ -207,6 +222,7 @@ func (rt *restRoute) decodeQuery(query string, message protoreflect.Message) err
 		case slices.Contains(seen, field):
 			return repeatedParameter(field.JSONName())
 		}
+
 		if !field.IsList() {
 			seen = append(seen, field)
 		}
@@ -219,7 +235,9 @@ func (rt *restRoute) decodeQuery(query string, message protoreflect.Message) err
 
 // setQueryField stores the value of a query parameter in a field of message.
 func setQueryField(message protoreflect.Message, field protoreflect.FieldDescriptor, value string) *decodeError {
-	switch page, isPage := message.Interface().(*likewisev1.BatchGetCountsRequest); {
+	page, isPage := message.Interface().(*likewisev1.BatchGetCountsRequest)
+
+	switch {
 	case len(value) > MaxBodyBytes:
 		return &decodeError{message: tooLargeMessage}
 	case isPage && field.Name() == "video_ids": // the only list in a query; protoreflect's lists are slow
@@ -248,6 +266,7 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	if r.Body == http.NoBody {
 		return nil, nil
 	}
+
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 	case "gzip":
@@ -255,12 +274,15 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		reader := new(gzipReader)
 		_ = reader.Reset(bytes.NewReader(compressed)) // Read reports the error
 		body = reader
 	default:
-		return nil, rpc.NewError(problemMediaType, fmt.Sprintf("the content encoding %q is not supported: send gzip, or no encoding", truncate(encoding)))
+		message := fmt.Sprintf("the content encoding %q is not supported: send gzip, or no encoding", truncate(encoding))
+		return nil, rpc.NewError(problemMediaType, message)
 	}
+
 	data, err := io.ReadAll(io.LimitReader(body, MaxBodyBytes+1))
 	switch {
 	case err != nil:
@@ -283,6 +305,7 @@ func isJSON(contentTypes []string) bool {
 	if contentTypes[0] == "application/json" {
 		return true
 	}
+
 	mediaType, params, err := mime.ParseMediaType(contentTypes[0])
 	charset, hasCharset := params["charset"]
 	return err == nil && mediaType == "application/json" && (!hasCharset || strings.EqualFold(charset, "utf-8"))

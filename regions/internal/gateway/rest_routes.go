@@ -3,41 +3,54 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 
+	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"likewise/regions/internal/rpc"
 )
 
-// restRoutes lists the REST API. Each route needs a matching google.api.http annotation in its .proto file.
-func restRoutes(cfg Config) []*restRoute {
-	routes := []*restRoute{
-		route("PUT /v1/videos/{video_id}/reaction", cfg.Reactions.SetReaction),
-		route("DELETE /v1/videos/{video_id}/reaction", cfg.Reactions.DeleteReaction),
-		route("GET /v1/videos/{video_id}/reaction", cfg.Reactions.GetReaction),
-		route("GET /v1/videos/{video_id}/reaction-counts", cfg.Reactions.GetCounts),
-		route("POST /v1/votes", cfg.Reactions.CastVote),
-		route("POST /v1/reactions:batchGet", cfg.Reactions.BatchGetReactions),
-		route("POST /v1/reaction-counts:batchGet", cfg.Reactions.BatchGetCounts),
-		route("GET /v1/reaction-counts:batchGet", cfg.Reactions.BatchGetCounts),
-		route("GET /v1/me/reactions", cfg.Reactions.ListMyReactions),
-		route("GET /v1/me/data", cfg.Reactions.ExportMyData),
-		route("DELETE /v1/me", cfg.Reactions.EraseMe),
+// restRoutes returns the routes that the google.api.http options in the .proto files declare.
+func restRoutes(chain rpc.Chain, methods []serviceMethod) []*restRoute {
+	var routes []*restRoute
+	for _, method := range methods {
+		rule, _ := proto.GetExtension(method.desc.Options(), annotations.E_Http).(*annotations.HttpRule)
+		if rule == nil {
+			continue
+		}
+
+		handler := chain.Then(method.directHandler())
+		routes = append(routes, newRoute(method.desc, rule, handler))
+		for _, additional := range rule.GetAdditionalBindings() {
+			routes = append(routes, newRoute(method.desc, additional, handler))
+		}
 	}
-	if cfg.Changes != nil {
-		routes = append(routes, route("GET /v1/changes", cfg.Changes.ListChanges))
+	return routes
+}
+
+// directHandler returns a Handler that calls the Go method of a unary RPC. The generated interface of the service
+// guarantees that the method exists, and that it has the form func(ctx, *Request) (*Response, error).
+func (m serviceMethod) directHandler() rpc.Handler {
+	service := reflect.ValueOf(m.service)
+	method, _ := service.Type().MethodByName(string(m.desc.Name()))
+
+	return func(ctx context.Context, call *rpc.Call) error {
+		if err := ctx.Err(); err != nil { // Connect's handlers make the same check
+			return err
+		}
+
+		// With reflect.ValueOf(ctx), each call would check again that the value implements context.Context.
+		results := method.Func.Call([]reflect.Value{service, reflect.ValueOf(&ctx).Elem(), reflect.ValueOf(call.Request)})
+
+		call.Response, _ = results[0].Interface().(proto.Message)
+		err, _ := results[1].Interface().(error)
+		return err
 	}
-	if cfg.Admin == nil {
-		return routes
-	}
-	return append(routes,
-		route("PUT /v1/videos/{video_id}/state", cfg.Admin.SetVideoState),
-		route("GET /v1/videos/{video_id}/reactions", cfg.Admin.ListReactions),
-		route("DELETE /v1/users/{user_id}", cfg.Admin.EraseUser),
-	)
 }
 
 // restRoute binds an HTTP method and a path to an RPC.
@@ -58,28 +71,21 @@ type pathSegment struct {
 	field protoreflect.FieldDescriptor // receives the variable's value; nil for fixed text
 }
 
-// route binds a pattern such as "GET /v1/videos/{video_id}" to a service method. A variable in braces must be a whole
-// path segment, and must name a string field of the request message. route derives the RPC from the request's type:
-// FooRequest must belong to the RPC Foo, and its .proto file must define exactly one service.
-func route[Req, Resp proto.Message](pattern string, serve func(context.Context, Req) (Resp, error)) *restRoute {
-	var zero Req
-	input := zero.ProtoReflect().Descriptor()
-	rpcName := protoreflect.Name(strings.TrimSuffix(string(input.Name()), "Request"))
-	method, path, _ := strings.Cut(pattern, " ")
+// newRoute returns the route for one HTTP rule of an RPC. A variable in the rule's path, such as {video_id}, must be a
+// whole segment, and must name a string field of the request.
+func newRoute(method protoreflect.MethodDescriptor, rule *annotations.HttpRule, handler rpc.Handler) *restRoute {
+	input := method.Input()
+	inputType, _ := protoregistry.GlobalTypes.FindMessageByName(input.FullName()) // the generated code registers the type
+	verb, path := patternOf(rule)
+
 	rt := &restRoute{
-		method:    method,
-		hasBody:   method == http.MethodPut || method == http.MethodPost,
-		procedure: procedureOf(input.ParentFile().Services().Get(0).Methods().ByName(rpcName)),
-		input:     zero.ProtoReflect().Type(),
-		handler: func(ctx context.Context, call *rpc.Call) (err error) {
-			if err := ctx.Err(); err != nil { // Connect's handlers make the same check
-				return err
-			}
-			req, _ := call.Request.(Req)
-			call.Response, err = serve(ctx, req)
-			return err
-		},
+		method:    verb,
+		hasBody:   rule.GetBody() != "",
+		procedure: rpc.ProcedureOf(method),
+		input:     inputType,
+		handler:   handler,
 	}
+
 	for text := range strings.SplitSeq(path, "/") {
 		segment := pathSegment{text: text}
 		if name := strings.Trim(text, "{}"); name != text {
@@ -87,10 +93,24 @@ func route[Req, Resp proto.Message](pattern string, serve func(context.Context, 
 		}
 		rt.segments = append(rt.segments, segment)
 	}
-	rt.fieldNames = strings.Join(slices.DeleteFunc(jsonNames(input), func(name string) bool {
-		return rt.inPath(fieldByName(input, name))
-	}), ", ")
+
+	outsidePath := slices.DeleteFunc(jsonNames(input), func(name string) bool { return rt.inPath(fieldByName(input, name)) })
+	rt.fieldNames = strings.Join(outsidePath, ", ")
 	return rt
+}
+
+// patternOf returns the HTTP method and the path of a rule. The API uses only these four methods.
+func patternOf(rule *annotations.HttpRule) (verb, path string) {
+	switch {
+	case rule.GetPut() != "":
+		return http.MethodPut, rule.GetPut()
+	case rule.GetPost() != "":
+		return http.MethodPost, rule.GetPost()
+	case rule.GetDelete() != "":
+		return http.MethodDelete, rule.GetDelete()
+	default:
+		return http.MethodGet, rule.GetGet()
+	}
 }
 
 // matches reports whether the segments of a request's path fit the route's pattern. A variable matches any segment.

@@ -9,46 +9,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/rpc"
 )
-
-func TestRESTRoutesMatchAnnotations(t *testing.T) {
-	t.Parallel()
-	type binding struct {
-		method, path, procedure string
-		hasBody                 bool
-	}
-	var annotated, served []binding
-	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto, likewisev1.File_likewise_v1_changes_proto} {
-		methods := file.Services().Get(0).Methods()
-		for i := range methods.Len() {
-			first, _ := proto.GetExtension(methods.Get(i).Options(), annotations.E_Http).(*annotations.HttpRule)
-			for _, rule := range append([]*annotations.HttpRule{first}, first.GetAdditionalBindings()...) {
-				for method, path := range map[string]string{"GET": rule.GetGet(), "PUT": rule.GetPut(), "POST": rule.GetPost(), "DELETE": rule.GetDelete()} {
-					if path != "" {
-						annotated = append(annotated, binding{method, path, procedureOf(methods.Get(i)), rule.GetBody() == "*"})
-					}
-				}
-			}
-		}
-	}
-	for _, rt := range restRoutes(Config{
-		Reactions: stubService{}, Admin: likewisev1connect.UnimplementedAdminServiceHandler{}, Changes: likewisev1connect.UnimplementedChangeServiceHandler{},
-	}) {
-		var segments []string
-		for _, segment := range rt.segments {
-			segments = append(segments, segment.text)
-		}
-		served = append(served, binding{rt.method, strings.Join(segments, "/"), rt.procedure, rt.hasBody})
-	}
-	require.ElementsMatch(t, annotated, served)
-}
 
 // R12, R13: a path names exactly one video, or is rejected.
 func TestRESTPathNamesExactlyOneVideoOrIsRejected(t *testing.T) {
