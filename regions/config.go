@@ -22,7 +22,6 @@ import (
 	"likewise/regions/status"
 	"likewise/routing"
 	"likewise/storage"
-	"likewise/storage/erasure"
 	"likewise/storage/reconcile"
 )
 
@@ -166,8 +165,10 @@ type Deps struct {
 	ReadChanges api.ChangeReader
 	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, the node rejects these calls.
 	Reconciler reconcile.Reconciler
-	// UserData serves the calls that list, export and erase reactions. See [NewUserData].
+	// UserData serves the calls that list and export reactions. Set it to the sqlstore.Store.
 	UserData api.UserData
+	// Eraser serves EraseMe and EraseUser. Set it to an erasure.Eraser.
+	Eraser api.Eraser
 	// Outage returns the length of the primary database's current outage, or 0 while the database accepts writes.
 	Outage func() time.Duration
 	// DescribeDatabase reads the database's part of the status page.
@@ -184,9 +185,6 @@ type Deps struct {
 	// Gatherer provides the page /metrics. Without it, that path returns 404.
 	Gatherer prometheus.Gatherer
 }
-
-// NewUserData returns a value for Deps.UserData that lists, exports and erases the reactions in the eraser's store.
-func NewUserData(eraser erasure.Eraser) api.UserData { return api.NewUserData(eraser) }
 
 func (d Deps) withDefaults() Deps {
 	d.Log = cmp.Or(d.Log, zap.NewNop())

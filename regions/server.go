@@ -100,7 +100,7 @@ func (s *Server) peerDeps() peer.Deps {
 func (s *Server) apiConfig() api.Config {
 	cfg := api.Config{
 		Router: s.router, Counts: s.counts, Limiter: s.limiter, Authenticator: s.auth, Observer: s.observer,
-		VideoStates: s.deps.Store, UserData: s.deps.UserData, ReadOwn: s.deps.ReadOwn, Reconciler: s.deps.Reconciler,
+		VideoStates: s.deps.Store, UserData: s.deps.UserData, Eraser: s.deps.Eraser, ReadOwn: s.deps.ReadOwn, Reconciler: s.deps.Reconciler,
 		Clock: s.deps.Clock, Audit: s.deps.Log.Named(AuditLogger), Registerer: s.deps.Registerer,
 		TrustedProxies: s.cfg.TrustedProxies, LoadTimeout: s.cfg.Deadline, Dislikes: s.cfg.Dislikes, VideoIDs: s.cfg.VideoIDs,
 		WatchStreams: s.cfg.WatchStreams, WatchStreamsPerClient: s.cfg.WatchStreamsPerClient,

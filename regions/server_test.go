@@ -52,7 +52,7 @@ func startNode(t *testing.T, name string, options ...nodeOption) *node {
 	n.routes.Put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
 	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, DrainTimeout: time.Second}
 	cfg.Counts.ReplyTimeout = time.Minute // a write's reply has counts even on an overloaded machine
-	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
+	deps := Deps{Store: n.store, UserData: n.store, Eraser: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
 	deps.ReadChanges = n.listChanges
 	for _, option := range options {
 		option(&cfg, &deps)

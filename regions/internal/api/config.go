@@ -22,6 +22,7 @@ type Config struct {
 	Counts        *countcache.Cache
 	VideoStates   VideoStates
 	UserData      UserData
+	Eraser        Eraser
 	Limiter       *limits.Limiter
 	Authenticator *auth.Authenticator
 	Observer      *rpc.Observer
@@ -71,4 +72,6 @@ type VideoStates interface {
 
 // OwnReader reads a user's reactions from the primary database. asOf[i] is the time of the cached counts for keys[i]. If
 // the reaction may be newer than asOf[i], OwnReader also returns that video's counts, read from source if possible.
-type OwnReader func(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source) ([]storage.Own, error)
+type OwnReader func(
+	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
+) ([]storage.Own, error)

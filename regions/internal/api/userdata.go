@@ -32,36 +32,33 @@ var (
 	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be " + storage.UserIDRule}
 )
 
-// UserData lists and erases reactions. In production, it calls sqlstore.Store and erasure.Eraser.
+// UserData reads the stored reactions of users. sqlstore.Store implements it.
 type UserData interface {
-	ByUser(ctx context.Context, user storage.UserID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
-	ByVideo(ctx context.Context, video storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
+	ListByUser(ctx context.Context, user storage.UserID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
+	ListByVideo(ctx context.Context, video storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
+}
+
+// Eraser undoes all reactions of a user. erasure.Eraser implements it.
+type Eraser interface {
 	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Result, error)
 }
 
-// NewUserData returns a UserData that lists and erases reactions in the SQL database that eraser uses.
-func NewUserData(eraser erasure.Eraser) UserData { return sqlUserData{eraser} }
-
-type sqlUserData struct{ erasure.Eraser }
-
-func (d sqlUserData) ByUser(ctx context.Context, user storage.UserID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
-	return d.Store.ListByUser(ctx, user, after, limit)
-}
-
-func (d sqlUserData) ByVideo(ctx context.Context, video storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
-	return d.Store.ListByVideo(ctx, video, after, limit)
-}
-
 // ListMyReactions lists the caller's reactions, newest first.
-func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.ListMyReactionsRequest) (*likewisev1.ListMyReactionsResponse, error) {
+func (s *ReactionService) ListMyReactions(
+	ctx context.Context, req *likewisev1.ListMyReactionsRequest,
+) (*likewisev1.ListMyReactionsResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
-	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
-		return s.cfg.UserData.ByUser(ctx, caller.User, after, limit)
-	})
-	if position, _ := decodePosition(next); next != "" {
+	reactions, next, err := readPage(ctx, s.cfg.UserData.ListByUser, caller.User, req.GetPageToken(), req.GetPageSize())
+	if err != nil {
+		return nil, err
+	}
+
+	if next != "" {
+		position, _ := decodePosition(next)
 		position.User = "me" // the token must not reveal the user, because proxies log URLs
 		next = encodePosition(position)
 	}
+
 	if req.GetWithCounts() && len(reactions) > 0 {
 		videos := make([]storage.VideoID, len(reactions))
 		for i, r := range reactions {
@@ -71,7 +68,8 @@ func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.L
 			reactions[i].Counts = outcome.GetCounts()
 		}
 	}
-	return &likewisev1.ListMyReactionsResponse{Reactions: reactions, NextPageToken: next}, err
+
+	return &likewisev1.ListMyReactionsResponse{Reactions: reactions, NextPageToken: next}, nil
 }
 
 // ExportMyData lists the caller's reactions as ListMyReactions does, but with the fixed page size exportPageSize.
@@ -84,16 +82,15 @@ func (s *ReactionService) ExportMyData(ctx context.Context, req *likewisev1.Expo
 func (s *AdminService) ListReactions(ctx context.Context, req *likewisev1.ListReactionsRequest) (*likewisev1.ListReactionsResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
 	s.cfg.Audit.Info("listing the users of a video", zap.String("video_id", req.GetVideoId()), zap.String("subject", caller.Subject))
-	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
-		return s.cfg.UserData.ByVideo(ctx, storage.VideoID(req.GetVideoId()), after, limit)
-	})
+
+	reactions, next, err := readPage(ctx, s.cfg.UserData.ListByVideo, storage.VideoID(req.GetVideoId()), req.GetPageToken(), req.GetPageSize())
 	return &likewisev1.ListReactionsResponse{Reactions: reactions, NextPageToken: next}, err
 }
 
 // EraseMe undoes the caller's reactions.
 func (s *ReactionService) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequest) (*likewisev1.EraseMeResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
-	return erase(ctx, s.cfg.UserData, s.cfg.Audit, caller.User)
+	return erase(ctx, s.cfg.Eraser, s.cfg.Audit, caller.User)
 }
 
 // EraseUser lets an administrator undo all reactions of the user that the request names.
@@ -102,36 +99,57 @@ func (s *AdminService) EraseUser(ctx context.Context, req *likewisev1.EraseUserR
 	if !ok {
 		return nil, errBadUserID
 	}
-	erased, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, user)
-	return &likewisev1.EraseUserResponse{Cutoff: erased.GetCutoff(), IdRetainedUntil: erased.GetIdRetainedUntil(), Warning: erased.GetWarning()}, err
+
+	erased, err := erase(ctx, s.cfg.Eraser, s.cfg.Audit, user)
+	return &likewisev1.EraseUserResponse{
+		Cutoff:          erased.GetCutoff(),
+		IdRetainedUntil: erased.GetIdRetainedUntil(),
+		Warning:         erased.GetWarning(),
+	}, err
 }
 
 // erase undoes a user's reactions, and records the request in the audit log. If an administrator made
 // the request, the log names the administrator. The log never names the erased user.
-func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.UserID) (*likewisev1.EraseMeResponse, error) {
+func erase(ctx context.Context, eraser Eraser, audit *zap.Logger, user storage.UserID) (*likewisev1.EraseMeResponse, error) {
 	if caller, _ := auth.CallerFrom(ctx); caller.User != user {
 		audit = audit.With(zap.String("subject", caller.Subject))
 	}
-	result, err := data.Erase(ctx, user, func(r erasure.Receipt) { audit.Info("erasure requested", zap.Stringer("receipt", r)) })
+
+	result, err := eraser.Erase(ctx, user, func(r erasure.Receipt) { audit.Info("erasure requested", zap.Stringer("receipt", r)) })
+	if err != nil {
+		return nil, err
+	}
+
 	reply := &likewisev1.EraseMeResponse{Cutoff: timestamppb.New(result.Cutoff), Warning: result.Warning}
 	if result.RetainedUntil != nil {
 		reply.IdRetainedUntil = timestamppb.New(*result.RetainedUntil)
 	}
-	return reply, err
+	return reply, nil
 }
 
-// readPage returns one page of a list, and the token of the next page. It reads one extra entry to learn whether another
-// page follows. If none follows, the returned token is empty.
-func readPage(token string, size int32, list func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
+// readPage returns one page of the reactions of a user or video, and the token of the next page. It reads one extra entry
+// to learn whether another page follows. If no page follows, the returned token is empty.
+func readPage[ID any](
+	ctx context.Context,
+	list func(context.Context, ID, sqlstore.ListEntry, int) ([]sqlstore.ListEntry, error),
+	id ID, token string, size int32,
+) (page []*likewisev1.ListedReaction, next string, err error) {
 	after, ok := decodePosition(token)
 	if !ok {
 		return nil, "", errBadPageToken
 	}
+
 	limit := cmp.Or(int(size), defaultPageSize)
-	entries, err := list(after, limit+1)
-	if len(entries) > limit {
-		entries, next = entries[:limit], encodePosition(entries[limit-1])
+	entries, err := list(ctx, id, after, limit+1)
+	if err != nil {
+		return nil, "", err
 	}
+
+	if len(entries) > limit {
+		entries = entries[:limit]
+		next = encodePosition(entries[limit-1])
+	}
+
 	for _, e := range entries {
 		page = append(page, &likewisev1.ListedReaction{
 			VideoId:   string(e.Video),
@@ -141,7 +159,7 @@ func readPage(token string, size int32, list func(after sqlstore.ListEntry, limi
 			UpdatedAt: timestamppb.New(e.UpdatedAt),
 		})
 	}
-	return page, next, err
+	return page, next, nil
 }
 
 // encodePosition returns the page token that continues a list after the entry e. The token only sets where the page
@@ -154,10 +172,12 @@ func decodePosition(token string) (e sqlstore.ListEntry, ok bool) {
 	if token == "" {
 		return e, true
 	}
+
 	var micros int64
 	text, _ := base64.RawURLEncoding.DecodeString(token) // a damaged token fails the comparison below
 	_, err := fmt.Sscanf(string(text), positionFormat, &e.Slot, &micros, &e.Video, &e.User)
 	e.UpdatedAt = time.UnixMicro(micros)
+
 	intact := err == nil && encodePosition(e) == token && !bytes.Contains(text, []byte{0})
 	return e, intact && e.Slot >= 0 && e.Slot < storage.Slots && micros >= 0 && e.Video.Valid()
 }

@@ -17,7 +17,6 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/storage"
-	"likewise/storage/erasure"
 	"likewise/storage/storagetest"
 )
 
@@ -46,7 +45,7 @@ type page interface {
 func TestPagesListUnchangedReactionOnce(t *testing.T) {
 	const n = 60
 	store := storagetest.Store(t)
-	cfg, ctx := Config{UserData: NewUserData(erasure.Eraser{Store: store}), Audit: zap.NewNop()}, contextOf(t, "ann")
+	cfg, ctx := Config{UserData: store, Audit: zap.NewNop()}, contextOf(t, "ann")
 	users, admin := &ReactionService{cfg: cfg}, NewAdminService(cfg)
 	for name, list := range map[string]struct {
 		set  func(id string, r storage.Reaction) storage.Set
@@ -102,7 +101,7 @@ func TestPageTokenMustBeIntact(t *testing.T) {
 // R56
 func TestListReactionsWritesAuditLine(t *testing.T) {
 	core, lines := observer.New(zap.InfoLevel)
-	admin := NewAdminService(Config{UserData: NewUserData(erasure.Eraser{Store: storagetest.Store(t)}), Audit: zap.New(core)})
+	admin := NewAdminService(Config{UserData: storagetest.Store(t), Audit: zap.New(core)})
 	_, err := admin.ListReactions(contextOf(t, "root"), &likewisev1.ListReactionsRequest{VideoId: "cat"})
 	require.NoError(t, err)
 	require.Equal(t, 1, lines.FilterField(zap.String("video_id", "cat")).FilterField(zap.String("subject", "root")).Len())

@@ -137,17 +137,17 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	return reactions, nil
 }
 
-// ByUser is a stub that always lists one like, of the video "cat". It fails whenever Get fails, so that tests can
+// ListByUser is a stub that always lists one like, of the video "cat". It fails whenever Get fails, so that tests can
 // inject errors.
-func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ sqlstore.ListEntry, _ int) ([]sqlstore.ListEntry, error) {
+func (s *Store) ListByUser(ctx context.Context, user storage.UserID, _ sqlstore.ListEntry, _ int) ([]sqlstore.ListEntry, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
 	return []sqlstore.ListEntry{{Video: "cat", User: user, Reaction: storage.Like}}, err
 }
 
-// ByVideo is a stub that always lists one like, by the user "alice". It fails whenever Get fails, so that tests can
+// ListByVideo is a stub that always lists one like, by the user "alice". It fails whenever Get fails, so that tests can
 // inject errors.
-func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
-	return s.ByUser(ctx, "alice", after, limit)
+func (s *Store) ListByVideo(ctx context.Context, _ storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
+	return s.ListByUser(ctx, "alice", after, limit)
 }
 
 // Erase is a stub that erases nothing. It fails whenever Get fails, so that tests can inject errors.
