@@ -23,7 +23,7 @@ func (s *Server) opsEndpoints() gateway.Config {
 	cfg := s.publicEndpoints()
 	cfg.Admin = api.NewAdminService(s.apiConfig())
 	if s.deps.ReadChanges != nil {
-		cfg.Changes = api.NewChangeService(s.deps.ReadChanges)
+		cfg.Changes = s.deps.ReadChanges
 	}
 	cfg.Handlers = s.streamServices()
 	// The node does not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.

@@ -29,10 +29,12 @@ func generate(plugin *protogen.Plugin) error {
 	if err != nil {
 		return err
 	}
+
 	doc, err := openapi3.NewLoader().LoadFromData(raw)
 	if err != nil {
 		return fmt.Errorf("read gnostic's document: %w", err)
 	}
+
 	if err := complete(doc, plugin.Files); err != nil {
 		return err
 	}
@@ -41,12 +43,18 @@ func generate(plugin *protogen.Plugin) error {
 
 // runGnostic returns the YAML document that gnostic's generator produces.
 func runGnostic(plugin *protogen.Plugin) ([]byte, error) {
-	empty, version, naming, enums := "", "v1", "json", "string"
-	depth, no, mode := 2, false, "merged"
 	gnostic := generator.NewOpenAPIv3Generator(plugin, generator.Configuration{
-		Version: &version, Title: &empty, Description: &empty, Naming: &naming, FQSchemaNaming: &no,
-		EnumType: &enums, CircularDepth: &depth, DefaultResponse: &no, OutputMode: &mode,
+		Version:         new("v1"),
+		Title:           new(""),
+		Description:     new(""),
+		Naming:          new("json"),
+		FQSchemaNaming:  new(false),
+		EnumType:        new("string"),
+		CircularDepth:   new(2),
+		DefaultResponse: new(false),
+		OutputMode:      new("merged"),
 	}, plugin.Files)
+
 	scratch := plugin.NewGeneratedFile("gnostic.yaml", "")
 	scratch.Skip()
 	if err := gnostic.Run(scratch); err != nil {
@@ -60,16 +68,19 @@ func write(plugin *protogen.Plugin, doc *openapi3.T) error {
 	if err != nil {
 		return fmt.Errorf("write JSON: %w", err)
 	}
+
 	var tree yaml.Node
 	if err := yaml.Unmarshal(asJSON, &tree); err != nil { // JSON is valid YAML, and a yaml.Node keeps the order of keys
 		return fmt.Errorf("read JSON: %w", err)
 	}
+
 	clearStyle(&tree)
 	sortSections(tree.Content[0])
 	asYAML, err := yaml.Marshal(&tree)
 	if err != nil {
 		return fmt.Errorf("write YAML: %w", err)
 	}
+
 	plugin.NewGeneratedFile("openapi.json", "").P(string(asJSON))
 	plugin.NewGeneratedFile("openapi.yaml", "").P("# Generated from the .proto files by make generate. Do not edit.\n" + string(asYAML))
 	return nil
@@ -86,10 +97,7 @@ func clearStyle(node *yaml.Node) {
 // sortSections puts the document's top-level keys in the conventional OpenAPI order.
 func sortSections(root *yaml.Node) {
 	order := []string{"openapi", "info", "servers", "security", "tags", "paths", "components"}
-	pairs := make([][]*yaml.Node, 0, len(root.Content)/2)
-	for pair := range slices.Chunk(root.Content, 2) {
-		pairs = append(pairs, pair)
-	}
+	pairs := slices.Collect(slices.Chunk(root.Content, 2))
 	slices.SortStableFunc(pairs, func(a, b []*yaml.Node) int {
 		return slices.Index(order, a[0].Value) - slices.Index(order, b[0].Value)
 	})

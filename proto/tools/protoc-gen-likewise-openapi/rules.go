@@ -24,6 +24,7 @@ func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 	if field == nil {
 		return fmt.Errorf("the request has no field for the schema %q", schema.Title)
 	}
+
 	rules := rulesOf(field)
 	for _, rule := range rules.GetCel() {
 		if err := constrainCEL(schema, rule.GetExpression()); err != nil {
@@ -35,10 +36,11 @@ func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 			return fmt.Errorf("%s: %w", field.Desc.Name(), err)
 		}
 	}
+
 	if rules.GetString().HasMaxLen() {
-		longest := rules.GetString().GetMaxLen()
-		schema.MaxLength = &longest
+		schema.MaxLength = new(rules.GetString().GetMaxLen())
 	}
+
 	// This API uses the rule gte only with the bound 0, so these patterns only forbid a minus sign.
 	switch {
 	case field.Desc.Kind() == protoreflect.Int64Kind && rules.GetInt64().HasGte():
@@ -64,29 +66,35 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 		schema.Pattern = strings.ReplaceAll(found[1], `\\`, `\`)
 		return nil
 	}
+
 	if found := words.FindStringSubmatch(rule); found != nil {
 		for word := range strings.SplitSeq(found[1], "', '") {
 			schema.Enum = append(schema.Enum, word)
 		}
 		return nil
 	}
+
 	if found := atMost.FindStringSubmatch(rule); found != nil {
 		most, _ := strconv.ParseFloat(found[1], 64) // the regular expression matched only digits
 		schema.WithMin(0).WithMax(most)
 		return nil
 	}
+
 	if found := zeroOr.FindStringSubmatch(rule); found != nil { // a client omits the parameter instead of sending 0
 		least, _ := strconv.ParseFloat(found[1], 64) // the regular expression matched only digits
 		most, _ := strconv.ParseFloat(found[2], 64)
 		schema.WithMin(least).WithMax(most)
 		return nil
 	}
+
 	if found := sizes.FindStringSubmatch(rule); found != nil {
 		least, _ := strconv.ParseUint(found[1], 10, 64) // the regular expression matched only digits
 		most, _ := strconv.ParseUint(found[2], 10, 64)
-		schema.MinItems, schema.MaxItems = least, &most
+		schema.MinItems = least
+		schema.MaxItems = &most
 		return nil
 	}
+
 	if numbers.MatchString(rule) && len(schema.Enum) > 0 {
 		return nil // the schema already lists the enum's values
 	}
@@ -99,10 +107,12 @@ func isRequired(field *protogen.Field) bool {
 		if text := rule.GetExpression(); atMost.MatchString(text) || zeroOr.MatchString(text) || strings.HasPrefix(text, "this in [0,") {
 			continue // the rule allows 0
 		}
+
 		found := matches.FindStringSubmatch(rule.GetExpression())
 		if found == nil {
 			return true // the other forms of rule reject the zero value
 		}
+
 		pattern, err := regexp.Compile(strings.ReplaceAll(found[1], `\\`, `\`))
 		if err != nil || !pattern.MatchString("") {
 			return true

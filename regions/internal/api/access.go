@@ -12,6 +12,7 @@ func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive //
 	if privateCounts {
 		counts = auth.AccessUserOrService
 	}
+
 	return map[string]auth.Access{
 		likewisev1connect.ReactionServiceSetReactionProcedure:       auth.AccessUser,
 		likewisev1connect.ReactionServiceDeleteReactionProcedure:    auth.AccessUser,

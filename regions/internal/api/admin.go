@@ -36,20 +36,30 @@ func NewAdminService(cfg Config) *AdminService { return &AdminService{cfg: cfg} 
 // after an error, because the change may have been committed anyway.
 func (s *AdminService) SetVideoState(ctx context.Context, req *likewisev1.SetVideoStateRequest) (*likewisev1.SetVideoStateResponse, error) {
 	state, err := rpc.VideoStateFromProto(req.GetState())
-	if err = cmp.Or(err, rejectPreconditions(ctx)); err != nil {
+	if err != nil {
 		return nil, err
 	}
+	if err := rejectPreconditions(ctx); err != nil {
+		return nil, err
+	}
+
 	video := storage.VideoID(req.GetVideoId())
 	caller, _ := auth.CallerFrom(ctx)
-	audit := s.cfg.Audit.With(zap.String("video_id", string(video)), zap.String("subject", caller.Subject), zap.Stringer("state", req.GetState()))
+	audit := s.cfg.Audit.With(
+		zap.String("video_id", string(video)),
+		zap.String("subject", caller.Subject),
+		zap.Stringer("state", req.GetState()),
+	)
 
 	change, err := s.cfg.VideoStates.SetVideoState(ctx, video, state)
 	if err != nil {
 		audit.Info("video state may have been set")
 		return nil, err
 	}
+
 	s.cfg.Counts.Invalidate(video, change.CommittedAt)
 	audit.Info("video state was set", zap.Bool("changed", change.Changed), zap.Int64("generation", change.Generation))
+
 	return &likewisev1.SetVideoStateResponse{
 		State:         rpc.VideoStateToProto(change.State),
 		PreviousState: rpc.VideoStateToProto(change.Previous),
@@ -59,19 +69,25 @@ func (s *AdminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 }
 
 // ListVideoStates lists the videos that have a stored state. A page token is the id of the page's first video.
-func (s *AdminService) ListVideoStates(ctx context.Context, req *likewisev1.ListVideoStatesRequest) (*likewisev1.ListVideoStatesResponse, error) {
+func (s *AdminService) ListVideoStates(
+	ctx context.Context, req *likewisev1.ListVideoStatesRequest,
+) (*likewisev1.ListVideoStatesResponse, error) {
 	if req.GetVideoId() != "" {
 		return s.oneVideoState(ctx, storage.VideoID(req.GetVideoId()))
 	}
+
 	size := cmp.Or(int(req.GetPageSize()), defaultPageSize)
 	records, err := s.cfg.VideoStates.ListVideoStates(ctx, storage.VideoID(req.GetPageToken()), size+1)
 	if err != nil {
 		return nil, err
 	}
+
 	resp := &likewisev1.ListVideoStatesResponse{}
 	if len(records) > size {
-		records, resp.NextPageToken = records[:size], string(records[size].Video)
+		resp.NextPageToken = string(records[size].Video)
+		records = records[:size]
 	}
+
 	for _, record := range records {
 		resp.Videos = append(resp.Videos, videoToProto(record))
 	}
@@ -83,6 +99,7 @@ func (s *AdminService) oneVideoState(ctx context.Context, video storage.VideoID)
 	if err != nil {
 		return nil, err
 	}
+
 	listed := &likewisev1.ListedVideo{VideoId: string(video), State: likewisev1.VideoState_ACTIVE}
 	if len(records) > 0 && records[0].Video == video {
 		listed = videoToProto(records[0])
@@ -99,6 +116,7 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	if s.cfg.Reconciler.Store == nil {
 		return nil, errNoReconciler
 	}
+
 	report, err := s.cfg.Reconciler.Measure(ctx, storage.VideoID(req.GetVideoId()))
 	if errors.Is(err, reconcile.ErrIncomplete) {
 		err = &storage.UnavailableError{RetryAfter: time.Second, Cause: err}
@@ -106,10 +124,12 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	if err != nil {
 		return nil, err
 	}
+
 	resp := &likewisev1.VerifyVideoResponse{Stored: tallyToProto(report.Stored), Recount: tallyToProto(report.Recount)}
 	for _, drift := range report.Drifts {
 		resp.Drifts = append(resp.Drifts, driftToProto(drift))
 	}
+
 	if shown, err := s.cfg.Counts.Get(ctx, report.Video, countcache.Freshness{}); err == nil {
 		resp.Shown = countsToProto(shown, showDislikes)
 	}
@@ -121,22 +141,32 @@ func (s *AdminService) ListRepairs(ctx context.Context, req *likewisev1.ListRepa
 	if s.cfg.Reconciler.Store == nil {
 		return nil, errNoReconciler
 	}
+
 	after, err := parseRepairPageToken(req.GetPageToken())
 	if err != nil {
 		return nil, err
 	}
+
 	size := cmp.Or(int(req.GetPageSize()), defaultPageSize)
 	repairs, err := s.cfg.Reconciler.Repairs(ctx, storage.VideoID(req.GetVideoId()), after, size+1)
 	if err != nil {
 		return nil, err
 	}
+
 	resp := &likewisev1.ListRepairsResponse{}
 	if len(repairs) > size {
 		last := repairs[size-1]
-		repairs, resp.NextPageToken = repairs[:size], fmt.Sprintf(repairPageToken, last.Time.UnixMicro(), last.CounterSlot, last.Video)
+		resp.NextPageToken = fmt.Sprintf(repairPageToken, last.Time.UnixMicro(), last.CounterSlot, last.Video)
+		repairs = repairs[:size]
 	}
+
 	for _, r := range repairs {
-		resp.Repairs = append(resp.Repairs, &likewisev1.Repair{VideoId: string(r.Video), Drift: driftToProto(r.Drift), Actor: r.Actor, Time: timestamppb.New(r.Time)})
+		resp.Repairs = append(resp.Repairs, &likewisev1.Repair{
+			VideoId: string(r.Video),
+			Drift:   driftToProto(r.Drift),
+			Actor:   r.Actor,
+			Time:    timestamppb.New(r.Time),
+		})
 	}
 	return resp, nil
 }
@@ -145,11 +175,13 @@ func parseRepairPageToken(token string) (last reconcile.Repair, err error) {
 	if token == "" {
 		return last, nil
 	}
+
 	var micros int64
 	_, err = fmt.Sscanf(token, repairPageToken, &micros, &last.CounterSlot, &last.Video)
 	if err != nil || micros < 0 || !utf8.ValidString(string(last.Video)) || strings.ContainsRune(string(last.Video), 0) {
 		return last, errBadPageToken
 	}
+
 	last.Time = time.UnixMicro(micros)
 	return last, nil
 }
@@ -159,5 +191,10 @@ func tallyToProto(t storage.Tally) *likewisev1.Tally {
 }
 
 func driftToProto(d reconcile.Drift) *likewisev1.Drift {
-	return &likewisev1.Drift{CounterSlot: int64(d.CounterSlot), Stored: tallyToProto(d.Stored), Recount: tallyToProto(d.Recount), Cause: d.Cause}
+	return &likewisev1.Drift{
+		CounterSlot: int64(d.CounterSlot),
+		Stored:      tallyToProto(d.Stored),
+		Recount:     tallyToProto(d.Recount),
+		Cause:       d.Cause,
+	}
 }

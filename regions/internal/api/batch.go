@@ -19,13 +19,17 @@ import (
 var errBatchTimeout = fmt.Errorf("%w: the batch took too long", context.DeadlineExceeded)
 
 // BatchGetReactions reads the caller's reactions to many videos from the primary.
-func (s *ReactionService) BatchGetReactions(ctx context.Context, req *likewisev1.BatchGetReactionsRequest) (*likewisev1.BatchGetReactionsResponse, error) {
+func (s *ReactionService) BatchGetReactions(
+	ctx context.Context, req *likewisev1.BatchGetReactionsRequest,
+) (*likewisev1.BatchGetReactionsResponse, error) {
 	user, err := auth.UserFrom(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	itemErrors := s.cfg.Observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetReactionsProcedure)
 	defer itemErrors.Report()
+
 	outcomes, err := readBatch(ctx, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []rpc.Outcome[storage.State] {
 			return s.cfg.Router.GetMany(ctx, user, videos)
@@ -40,18 +44,23 @@ func (s *ReactionService) BatchGetReactions(ctx context.Context, req *likewisev1
 }
 
 // BatchGetCounts is GetCounts for many videos. One database read loads all counts that the cache lacks.
-func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
+func (s *ReactionService) BatchGetCounts(
+	ctx context.Context, req *likewisev1.BatchGetCountsRequest,
+) (*likewisev1.BatchGetCountsResponse, error) {
 	freshness, err := freshnessOf(req)
 	if err != nil {
 		return nil, err
 	}
+
 	itemErrors := s.cfg.Observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
 	defer itemErrors.Report()
+
 	v := s.visibilityFor(ctx)
 	if req.GetOwnReaction() {
 		outcomes, err := s.batchWithOwnReaction(ctx, req.GetVideoIds(), freshness, v, itemErrors)
 		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, err
 	}
+
 	outcomes, err := readBatch(ctx, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []countcache.Result {
 			return s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, freshness))
@@ -62,12 +71,16 @@ func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 			}
 			return countsOutcome(id, read.Counts, v)
 		})
-	if header, ok := s.cacheableResponse(ctx, freshness, v); ok && err == nil {
+	if err != nil {
+		return nil, err
+	}
+
+	if header, ok := s.cacheableResponse(ctx, freshness, v); ok {
 		if counts, complete := countsOf(outcomes); complete {
 			s.allowHTTPCaching(header, counts...)
 		}
 	}
-	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, err
+	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, nil
 }
 
 func (s *ReactionService) batchWithOwnReaction(
@@ -81,6 +94,7 @@ func (s *ReactionService) batchWithOwnReaction(
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return failedCounts(id, failure)
 			}
+
 			outcome := countsOutcome(id, read.Counts, v)
 			outcome.OwnReaction = stateToProto(read.own)
 			return outcome
@@ -92,7 +106,8 @@ func (s *ReactionService) batchWithOwnReaction(
 func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts, complete bool) {
 	counts = make([]*likewisev1.Counts, len(outcomes))
 	for i, item := range outcomes {
-		if counts[i] = item.GetCounts(); counts[i] == nil && item.GetError().GetCode() != connect.CodeNotFound.String() {
+		counts[i] = item.GetCounts()
+		if counts[i] == nil && item.GetError().GetCode() != connect.CodeNotFound.String() {
 			return nil, false
 		}
 	}
@@ -110,13 +125,16 @@ func readBatch[Result, Item any](
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+
 	readCtx, cancel := reserveReplyTime(ctx)
 	defer cancel()
+
 	videos, indexes := distinct(ids)
 	results := read(readCtx, videos)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, context.Cause(ctx)
 	}
+
 	items := make([]*Item, len(ids))
 	for i, id := range ids {
 		items[i] = toItem(id, results[indexes[i]])
@@ -127,7 +145,9 @@ func readBatch[Result, Item any](
 // distinct removes duplicates from ids. For each i, videos[indexes[i]] is ids[i].
 func distinct(ids []string) (videos []storage.VideoID, indexes []int) {
 	indexOf := make(map[string]int, len(ids))
-	videos, indexes = make([]storage.VideoID, 0, len(ids)), make([]int, len(ids))
+	videos = make([]storage.VideoID, 0, len(ids))
+	indexes = make([]int, len(ids))
+
 	for i, id := range ids {
 		index, ok := indexOf[id]
 		if !ok {
@@ -147,6 +167,7 @@ func reserveReplyTime(ctx context.Context) (context.Context, context.CancelFunc)
 	if !ok {
 		return context.WithCancel(ctx)
 	}
+
 	reserve := max(0, min(rpc.NetworkReserve, time.Until(deadline)/5))
 	return context.WithDeadlineCause(ctx, deadline.Add(-reserve), errBatchTimeout)
 }

@@ -24,25 +24,21 @@ var (
 	errBadStartTime = &rpc.InvalidError{Field: "start_time", Message: "must be a valid time in the years 1 to 9999"}
 )
 
-// ChangeReader reads one page of the change log.
+// ChangeReader reads one page of the change log. It implements likewise.v1.ChangeService.
 type ChangeReader func(context.Context, changes.Request) (changes.Page, error)
 
-// ChangeService implements likewise.v1.ChangeService. It is safe for concurrent use.
-type ChangeService struct{ read ChangeReader }
-
-// NewChangeService returns a ChangeService.
-func NewChangeService(read ChangeReader) *ChangeService { return &ChangeService{read: read} }
-
 // ListChanges returns the next page of the change log.
-func (s *ChangeService) ListChanges(ctx context.Context, req *likewisev1.ListChangesRequest) (*likewisev1.ListChangesResponse, error) {
+func (read ChangeReader) ListChanges(ctx context.Context, req *likewisev1.ListChangesRequest) (*likewisev1.ListChangesResponse, error) {
 	request, err := changesRequest(req)
 	if err != nil {
 		return nil, err
 	}
-	page, err := s.read(ctx, request)
+
+	page, err := read(ctx, request)
 	if err != nil {
 		return nil, err
 	}
+
 	list := make([]*likewisev1.Change, len(page.Changes))
 	for i, c := range page.Changes {
 		list[i] = &likewisev1.Change{
@@ -56,12 +52,15 @@ func (s *ChangeService) ListChanges(ctx context.Context, req *likewisev1.ListCha
 			Cause:            likewisev1.Cause_USER + likewisev1.Cause(c.Cause), // both types list the causes in the same order
 		}
 	}
+
 	return &likewisev1.ListChangesResponse{Changes: list, Cursor: page.Cursor, More: page.More, AsOf: timestamppb.New(page.AsOf)}, nil
 }
 
-// changesRequest converts a request that has passed the rules of changes.proto, so it has exactly one position.
+// changesRequest converts a validated request, which sets exactly one of cursor, start and start_time.
 func changesRequest(req *likewisev1.ListChangesRequest) (r changes.Request, err error) {
-	r.Cursor, r.PageSize = req.GetCursor(), cmp.Or(int(req.GetPageSize()), defaultChangesPageSize)
+	r.Cursor = req.GetCursor()
+	r.PageSize = cmp.Or(int(req.GetPageSize()), defaultChangesPageSize)
+
 	switch startTime := req.GetStartTime(); {
 	case r.Cursor != "":
 		return r, nil
@@ -70,10 +69,12 @@ func changesRequest(req *likewisev1.ListChangesRequest) (r changes.Request, err 
 	case req.GetStart() == likewisev1.Start_NOW:
 		r.Start = changes.Now
 	case startTime.IsValid():
-		r.Start, r.Time = changes.AtTime, startTime.AsTime()
+		r.Start = changes.AtTime
+		r.Time = startTime.AsTime()
 	default:
 		return r, errBadStartTime
 	}
+
 	r.First, r.Last, err = parseSlots(cmp.Or(req.GetSlots(), allSlots))
 	return r, err
 }

@@ -38,11 +38,13 @@ func ParseConsistencyToken(token string) (time.Time, error) {
 	if len(token) != tokenEncoding.EncodedLen(tokenBytes) {
 		return time.Time{}, errBadToken
 	}
+
 	var raw [tokenBytes]byte
 	n, err := tokenEncoding.Decode(raw[:], []byte(token)) // skips line breaks, and then returns fewer bytes
 	micros := binary.BigEndian.Uint64(raw[1:])
 	if err != nil || n != tokenBytes || raw[0] != tokenVersion || micros == 0 || micros > math.MaxInt64 {
 		return time.Time{}, errBadToken
 	}
+
 	return time.UnixMicro(int64(micros)).UTC(), nil
 }

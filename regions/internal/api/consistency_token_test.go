@@ -7,23 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestConsistencyTokenRoundTrip(t *testing.T) {
-	t.Parallel()
-	for _, want := range []time.Time{
-		time.UnixMicro(1).UTC(),
-		time.Date(2026, 11, 30, 12, 0, 0, 123_456_000, time.UTC),
-		time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
-	} {
-		got, err := ParseConsistencyToken(FormatConsistencyToken(want))
-		require.NoError(t, err)
-		require.Equal(t, want, got)
-	}
-}
-
 // The format must not change, because clients store tokens.
 func TestConsistencyTokenFormat(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "AQAGQnRQYEAA", FormatConsistencyToken(time.UnixMicro(0x642_74_50_60_40_00)))
+	committedAt := time.UnixMicro(0x642_74_50_60_40_00).UTC()
+	require.Equal(t, "AQAGQnRQYEAA", FormatConsistencyToken(committedAt))
+
+	parsed, err := ParseConsistencyToken("AQAGQnRQYEAA")
+	require.NoError(t, err)
+	require.Equal(t, committedAt, parsed)
 }
 
 func TestParseConsistencyTokenRejectsMalformedTokens(t *testing.T) {

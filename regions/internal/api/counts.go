@@ -23,7 +23,10 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	if err != nil {
 		return nil, err
 	}
-	video, v := storage.VideoID(req.GetVideoId()), s.visibilityFor(ctx)
+
+	video := storage.VideoID(req.GetVideoId())
+	v := s.visibilityFor(ctx)
+
 	if req.GetOwnReaction() {
 		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
 		if read.Err != nil {
@@ -31,10 +34,12 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 		}
 		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts, v), OwnReaction: stateToProto(read.own)}, nil
 	}
+
 	counts, err := s.cfg.Counts.Get(ctx, video, limitLoads(ctx, freshness))
 	if err != nil {
 		return nil, err
 	}
+
 	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts, v)}
 	if header, ok := s.cacheableResponse(ctx, freshness, v); ok {
 		s.allowHTTPCaching(header, resp.GetCounts())
@@ -52,7 +57,8 @@ type countsRequest interface {
 // freshnessOf returns how fresh the counts must be for a request.
 func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) {
 	if staleness := req.GetMaxStaleness(); staleness != nil {
-		freshness.Strict, freshness.MaxStaleness = true, staleness.AsDuration()
+		freshness.Strict = true
+		freshness.MaxStaleness = staleness.AsDuration()
 	}
 	if token := req.GetConsistencyToken(); token != "" {
 		freshness.After, err = ParseConsistencyToken(token)
@@ -68,43 +74,61 @@ type ownOutcome struct {
 
 // countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
 // reaction: if the cached counts may be older than the reaction, the counts come from the database.
-func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
+func (s *ReactionService) countsWithOwnReaction(
+	ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness,
+) []ownOutcome {
 	cached := s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, freshness))
-	own, err := s.readOwn(ctx, videos, cached, s.cfg.Counts.SourceFor(freshness))
+	own, ownErr := s.readOwn(ctx, videos, cached, s.cfg.Counts.SourceFor(freshness))
+
 	outcomes := make([]ownOutcome, len(videos))
 	for i := range outcomes {
-		o := &outcomes[i]
-		if o.Err = cmp.Or(cached[i].Err, err); o.Err != nil {
+		outcome := &outcomes[i]
+		outcome.Err = cmp.Or(cached[i].Err, ownErr)
+		if outcome.Err != nil {
 			continue
 		}
-		o.Counts, o.own = cached[i].Counts, own[i].State
+
+		outcome.Counts = cached[i].Counts
+		outcome.own = own[i].State
+
 		if fresh := own[i].Counts; fresh != nil {
-			o.Counts.Likes, o.Counts.Dislikes = fresh.Likes, fresh.Dislikes
-			o.Counts.AsOf, o.Counts.Source = fresh.AsOf, own[i].Source
+			outcome.Counts.Likes = fresh.Likes
+			outcome.Counts.Dislikes = fresh.Dislikes
+			outcome.Counts.AsOf = fresh.AsOf
+			outcome.Counts.Source = own[i].Source
 		} else if own[i].Recent {
-			o.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
+			outcome.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
 		}
 	}
 	return outcomes
 }
 
-func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID, cached []countcache.Result, source storage.Source) ([]storage.Own, error) {
+func (s *ReactionService) readOwn(
+	ctx context.Context, videos []storage.VideoID, cached []countcache.Result, source storage.Source,
+) ([]storage.Own, error) {
 	if s.cfg.ReadOwn == nil {
 		return nil, errNoOwnReader
 	}
+
 	caller, _ := auth.CallerFrom(ctx)
-	keys, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
+	keys := make([]storage.Key, len(videos))
+	asOf := make([]time.Time, len(videos))
 	for i, video := range videos {
-		keys[i], asOf[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}, cached[i].Counts.AsOf
+		keys[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}
+		asOf[i] = cached[i].Counts.AsOf
 	}
+
 	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf, source)
 }
 
 // loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions. The parameter refresh
 // tells the cache when to reload counts that it already holds.
-func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh, v visibility) []*likewisev1.CountsOutcome {
+func (s *ReactionService) loadCounts(
+	ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh, v visibility,
+) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()
+
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
 	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, countcache.Freshness{Refresh: refresh})) {
 		if read.Err != nil {
@@ -123,8 +147,10 @@ func countsOutcome(id string, counts countcache.Counts, v visibility) *likewisev
 		oneof   likewisev1.CountsOutcome_Counts
 		counts  countsMessages
 	})
+
 	m.oneof.Counts = m.counts.fill(counts, v)
-	m.outcome.VideoId, m.outcome.Outcome = id, &m.oneof
+	m.outcome.VideoId = id
+	m.outcome.Outcome = &m.oneof
 	return &m.outcome
 }
 

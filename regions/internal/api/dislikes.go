@@ -36,10 +36,12 @@ func (s *ReactionService) visibilityFor(ctx context.Context) visibility {
 	if s.publicVisibility() == showDislikes {
 		return showDislikes
 	}
+
 	caller, authenticated := auth.CallerFrom(ctx)
 	if call, ok := rpc.CallFrom(ctx); ok && !authenticated && call.Header.Get("Authorization") != "" {
 		caller, _ = s.cfg.Authenticator.Identify(ctx, call.Header)
 	}
+
 	if isPrivileged(caller) {
 		return showDislikes
 	}
@@ -56,11 +58,17 @@ type countsMessages struct {
 // fill builds the Counts message of every reply, and is the only place that hides dislikes. ETags and stream events
 // are derived from the message, so they cannot reveal a hidden number.
 func (m *countsMessages) fill(counts countcache.Counts, v visibility) *likewisev1.Counts {
-	m.asOf.Seconds, m.asOf.Nanos = counts.AsOf.Unix(), int32(counts.AsOf.Nanosecond()) //nolint:gosec // below 1e9
-	m.counts.Likes, m.counts.Disabled, m.counts.AsOf = counts.Likes, counts.Disabled, &m.asOf
+	m.asOf.Seconds = counts.AsOf.Unix()
+	m.asOf.Nanos = int32(counts.AsOf.Nanosecond()) //nolint:gosec // below 1e9
+	m.counts.AsOf = &m.asOf
+
+	m.counts.Likes = counts.Likes
+	m.counts.Disabled = counts.Disabled
 	if v == showDislikes {
-		m.dislikes, m.counts.Dislikes = counts.Dislikes, &m.dislikes
+		m.dislikes = counts.Dislikes
+		m.counts.Dislikes = &m.dislikes
 	}
+
 	switch counts.Source {
 	case storage.Follower:
 		m.counts.Source = likewisev1.CountSource_FOLLOWER

@@ -30,8 +30,10 @@ func (s *ReactionService) allowHTTPCaching(header http.Header, counts ...*likewi
 	seconds := int64(s.cfg.HTTPMaxAge.Seconds())
 	header.Set("Cache-Control", fmt.Sprintf("public, max-age=%d, stale-while-revalidate=%d", seconds, 2*seconds))
 	header.Set("ETag", countsETag(s.cfg.Dislikes, counts))
+
 	header.Set("Access-Control-Allow-Origin", "*")
 	header.Set("Access-Control-Expose-Headers", "ETag")
+
 	header.Del("Vary") // the response no longer depends on Origin
 	if s.publicVisibility() == hideDislikes {
 		header.Set("Vary", "Authorization") // a privileged caller must not get this response from a cache
@@ -43,6 +45,7 @@ func countsETag(mode likewisev1.DislikeMode, counts []*likewisev1.Counts) string
 	hash := fnv.New64a()
 	encoded := binary.AppendVarint(make([]byte, 0, 3*binary.MaxVarintLen64), int64(mode))
 	_, _ = hash.Write(encoded)
+
 	for _, c := range counts {
 		state := storage.VideoActive
 		if c == nil {
@@ -50,10 +53,12 @@ func countsETag(mode likewisev1.DislikeMode, counts []*likewisev1.Counts) string
 		} else if c.GetDisabled() {
 			state = storage.VideoDisabled
 		}
+
 		encoded = binary.AppendVarint(encoded[:0], int64(state))
 		encoded = binary.AppendVarint(encoded, c.GetLikes())
 		encoded = binary.AppendVarint(encoded, c.GetDislikes())
 		_, _ = hash.Write(encoded)
 	}
+
 	return fmt.Sprintf(`W/"%016x"`, hash.Sum64())
 }

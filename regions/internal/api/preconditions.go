@@ -22,11 +22,21 @@ var (
 	errKeyConflict = &rpc.InvalidError{Field: "idempotency_key", Message: "differs from the header Idempotency-Key; send one of them"}
 	errBadKey      = &rpc.InvalidError{Field: keyHeader, Message: "must be 1 to 128 printable ASCII characters, and be sent once"}
 
-	errVersionConflict = &rpc.InvalidError{Field: "expected_version", Message: "differs from the header If-Match or If-None-Match; send one of them"}
-	errBothHeaders     = &rpc.InvalidError{Field: matchHeader, Message: "and If-None-Match exclude each other; send one of them"}
-	errBadMatch        = &rpc.InvalidError{Field: matchHeader, Message: `must be one version in double quotes, like the ETag of a reply: If-Match: "7"`}
-	errBadNoneMatch    = &rpc.InvalidError{Field: noneMatchHeader, Message: `must be *, which means that there is no reaction yet; for a version send If-Match: "7"`}
-	errUnconditional   = &rpc.InvalidError{Field: matchHeader, Message: "and If-None-Match are not supported by this call; leave them out"}
+	errBothHeaders   = &rpc.InvalidError{Field: matchHeader, Message: "and If-None-Match exclude each other; send one of them"}
+	errUnconditional = &rpc.InvalidError{Field: matchHeader, Message: "and If-None-Match are not supported by this call; leave them out"}
+
+	errVersionConflict = &rpc.InvalidError{
+		Field:   "expected_version",
+		Message: "differs from the header If-Match or If-None-Match; send one of them",
+	}
+	errBadMatch = &rpc.InvalidError{
+		Field:   matchHeader,
+		Message: `must be one version in double quotes, like the ETag of a reply: If-Match: "7"`,
+	}
+	errBadNoneMatch = &rpc.InvalidError{
+		Field:   noneMatchHeader,
+		Message: `must be *, which means that there is no reaction yet; for a version send If-Match: "7"`,
+	}
 )
 
 // withPreconditions copies the idempotency key and the expected version from the request's headers into the write. It
@@ -36,9 +46,12 @@ func withPreconditions(ctx context.Context, set storage.Set) (_ storage.Set, err
 	if !ok {
 		return set, nil
 	}
-	if set.IdempotencyKey, err = idempotencyKey(call.Header, set.IdempotencyKey); err != nil {
+
+	set.IdempotencyKey, err = idempotencyKey(call.Header, set.IdempotencyKey)
+	if err != nil {
 		return set, err
 	}
+
 	set.ExpectedVersion, err = expectedVersion(call.Header, set.ExpectedVersion)
 	return set, err
 }
@@ -78,7 +91,9 @@ func expectedVersion(header http.Header, field *int64) (*int64, error) {
 // versionFromHeader returns the version that If-Match or If-None-Match expects, or nil if both headers are absent. A
 // malformed header is an error: ignoring it would make a conditional write unconditional.
 func versionFromHeader(header http.Header) (*int64, error) {
-	match, noneMatch := header.Values(matchHeader), header.Values(noneMatchHeader)
+	match := header.Values(matchHeader)
+	noneMatch := header.Values(noneMatchHeader)
+
 	switch {
 	case len(match) > 0 && len(noneMatch) > 0:
 		return nil, errBothHeaders
@@ -97,6 +112,7 @@ func parseIfMatch(values []string) (*int64, error) {
 	if len(values) > 1 {
 		return nil, errBadMatch
 	}
+
 	tag := rpc.PlainETag(values[0])
 	version, err := strconv.ParseInt(strings.Trim(tag, `"`), 10, 64)
 	if err != nil || version < 0 || tag != rpc.ETag(version) { // rejects other spellings, such as "07"

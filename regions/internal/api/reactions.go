@@ -46,6 +46,7 @@ func (s *ReactionService) SetReaction(ctx context.Context, req *likewisev1.SetRe
 	if err != nil {
 		return nil, err
 	}
+
 	return s.write(ctx, storage.Set{
 		Video:           storage.VideoID(req.GetVideoId()),
 		Desired:         desired,
@@ -55,7 +56,9 @@ func (s *ReactionService) SetReaction(ctx context.Context, req *likewisev1.SetRe
 }
 
 // DeleteReaction sets the caller's reaction to NONE.
-func (s *ReactionService) DeleteReaction(ctx context.Context, req *likewisev1.DeleteReactionRequest) (*likewisev1.DeleteReactionResponse, error) {
+func (s *ReactionService) DeleteReaction(
+	ctx context.Context, req *likewisev1.DeleteReactionRequest,
+) (*likewisev1.DeleteReactionResponse, error) {
 	resp, err := s.write(ctx, storage.Set{
 		Video:           storage.VideoID(req.GetVideoId()),
 		Desired:         storage.None,
@@ -74,6 +77,7 @@ func (s *ReactionService) CastVote(ctx context.Context, req *likewisev1.CastVote
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := s.write(ctx, storage.Set{
 		Video:           storage.VideoID(req.GetContentId()),
 		Desired:         desired,
@@ -96,8 +100,11 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if set.Desired == storage.Dislike && s.cfg.Dislikes == likewisev1.DislikeMode_DISLIKES_OFF {
 		return nil, errDislikesOff
 	}
-	set.User, set.Slot = user, rpc.SlotOf(set.Video, user)
-	if set, err = withPreconditions(ctx, set); err != nil {
+
+	set.User = user
+	set.Slot = rpc.SlotOf(set.Video, user)
+	set, err = withPreconditions(ctx, set)
+	if err != nil {
 		return nil, err
 	}
 
@@ -105,8 +112,8 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		if set.Desired != storage.None {
 			return nil, errUnknownVideo
 		}
-		// An undo must pass, because the reaction may be imported, or older than Config.VideoIDs. Without its key, the
-		// undo stores nothing unless the reaction exists.
+		// An undo must pass, because the reaction may be imported, or older than Config.VideoIDs. Without an
+		// idempotency key, the undo stores nothing unless the reaction exists.
 		set.IdempotencyKey = ""
 	}
 
@@ -122,6 +129,7 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if err != nil {
 		return nil, err
 	}
+
 	setETag(ctx, result.Version)
 	resp := &likewisev1.SetReactionResponse{
 		Reaction:         rpc.ReactionToProto(result.Reaction),
@@ -131,10 +139,16 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		ConsistencyToken: FormatConsistencyToken(result.CommittedAt),
 		CommittedAt:      timestamppb.New(result.CommittedAt),
 	}
+
 	if !withCounts {
 		cache.ApplyWrite(set.Video, result)
-	} else if counts, ok := cache.AfterWrite(ctx, set.Video, result); ok {
-		resp.Counts, resp.CountsIncludeChange = countsToProto(counts, s.visibilityFor(ctx)), true
+		return resp, nil
+	}
+
+	counts, ok := cache.AfterWrite(ctx, set.Video, result)
+	if ok {
+		resp.Counts = countsToProto(counts, s.visibilityFor(ctx))
+		resp.CountsIncludeChange = true
 	}
 	return resp, nil
 }
@@ -150,10 +164,12 @@ func (s *ReactionService) GetReaction(ctx context.Context, req *likewisev1.GetRe
 	if err != nil {
 		return nil, err
 	}
+
 	state, err := s.cfg.Router.Get(ctx, storage.VideoID(req.GetVideoId()), user)
 	if err != nil {
 		return nil, err
 	}
+
 	setETag(ctx, state.Version)
 	return &likewisev1.GetReactionResponse{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version}, nil
 }

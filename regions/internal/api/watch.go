@@ -28,6 +28,7 @@ func (s *ReactionService) addHubs() {
 	if s.publicVisibility() == hideDislikes {
 		s.hubs[hideDislikes] = s.newHub(hideDislikes)
 	}
+
 	promauto.With(s.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_regions_watch_streams",
 		Help: "Open streams of live counts.",
@@ -63,7 +64,9 @@ func (s *ReactionService) Run(ctx context.Context) {
 }
 
 // WatchCounts streams the newest counts of videos.
-func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.WatchCountsRequest, stream *connect.ServerStream[likewisev1.WatchCountsResponse]) error {
+func (s *ReactionService) WatchCounts(
+	ctx context.Context, req *likewisev1.WatchCountsRequest, stream *connect.ServerStream[likewisev1.WatchCountsResponse],
+) error {
 	return s.Watch(ctx, req, stream.Conn())
 }
 
@@ -72,11 +75,13 @@ func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.Watch
 func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCountsRequest, stream rpc.Stream) error {
 	videos, _ := distinct(req.GetVideoIds())
 	req.Reset()
+
 	var client watch.Client
 	if call, ok := rpc.CallFrom(ctx); ok {
 		proto.Reset(call.Request)
 		client = s.watchClient(ctx, call)
 	}
+
 	hub := s.hubs[s.visibilityFor(ctx)]
 	return hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
 }
@@ -86,6 +91,7 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)
+
 	return watch.Client{
 		Key:          cmp.Or(key, "connection "+call.RemoteAddr),
 		LimitStreams: key != "",

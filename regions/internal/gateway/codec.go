@@ -59,6 +59,7 @@ func (c *codec) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return errNotProto
 	}
+
 	if err := c.decode(data, msg); err != nil {
 		// The message carries the error to RejectUndecodable, in an unknown protobuf field.
 		// A client cannot forge that field, because c.decode rejects unknown fields.
@@ -76,6 +77,7 @@ func RejectUndecodable(ctx context.Context, call *rpc.Call, next rpc.Handler) er
 	if len(stored) == 0 {
 		return next(ctx, call)
 	}
+
 	text, _ := protowire.ConsumeString(stored[protowire.SizeTag(protowire.MaxValidNumber):])
 	message, field, _ := strings.Cut(text, "\x00")
 	return (&decodeError{field: field, message: message}).toConnect()
@@ -101,6 +103,7 @@ func (e *decodeError) toConnect() *connect.Error {
 	if e.field == "" {
 		return rpc.NewError(rpc.ProblemInvalid, e.message)
 	}
+
 	detail := &validate.Violations{Violations: []*validate.Violation{{
 		Field:   &validate.FieldPath{Elements: []*validate.FieldPathElement{{FieldName: new(e.field)}}},
 		RuleId:  new("readable"),
@@ -118,10 +121,12 @@ func decodeJSON(data []byte, msg proto.Message) *decodeError {
 	if len(data) > MaxBodyBytes {
 		return &decodeError{message: tooLargeMessage}
 	}
+
 	quotes := bytes.Count(data, []byte(`"`)) - bytes.Count(data, []byte(`\"`))
 	if quotes > maxQuotes || protojson.Unmarshal(data, msg) != nil {
 		return explainJSON(data, msg.ProtoReflect().Descriptor())
 	}
+
 	return rejectEnumNumbers(data, msg.ProtoReflect().Descriptor())
 }
 
@@ -131,12 +136,14 @@ func rejectEnumNumbers(data []byte, desc protoreflect.MessageDescriptor) *decode
 	if bytes.Count(data, []byte(`:`)) == bytes.Count(data, []byte(`:"`)) {
 		return nil // every value is a string, so data need not be parsed again
 	}
+
 	var members map[string]json.RawMessage
 	for i := range desc.Fields().Len() {
 		field := desc.Fields().Get(i)
 		if field.Kind() != protoreflect.EnumKind {
 			continue
 		}
+
 		if members == nil {
 			_ = json.Unmarshal(data, &members) // protojson has accepted data
 		}
@@ -185,10 +192,12 @@ func rejectUnknownFields(msg protoreflect.Message) *decodeError {
 	if unknown := msg.GetUnknown(); len(unknown) > 0 {
 		number, _, _ := protowire.ConsumeTag(unknown)
 		if field := desc.Fields().ByNumber(number); field != nil {
-			return requestError("the field %s (number %d) of %s has the wrong wire type: encode it with this service's .proto file", field.Name(), number, desc.Name())
+			return requestError("the field %s (number %d) of %s has the wrong wire type: encode it with this service's .proto file",
+				field.Name(), number, desc.Name())
 		}
 		return requestError("%s has no field number %d on this server: leave the field out", desc.Name(), number)
 	}
+
 	for i := range desc.Fields().Len() {
 		field := desc.Fields().Get(i)
 		if field.Message() == nil || field.IsList() || field.IsMap() || !msg.Has(field) {

@@ -32,13 +32,16 @@ func allowOrigins(origins Origins, log *zap.Logger, next http.Handler) http.Hand
 			MaxAge:          preflightSeconds,
 		}).Handler(next)
 	}
+
 	refused := &originLog{log: log, logged: map[string]bool{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Log a refused origin only for OPTIONS and GET. With other methods, a browser sends the Origin header even
 		// from this node's own pages, so the log would wrongly report the node's own origin as refused.
 		origin := r.Header.Get("Origin")
 		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
+
 		next.ServeHTTP(w, r)
+
 		if crossOrigin && w.Header().Get("Access-Control-Allow-Origin") == "" && !origins.allows(origin) {
 			refused.once(origin)
 		}
@@ -57,9 +60,11 @@ type originLog struct {
 func (l *originLog) once(origin string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if len(origin) > maxEchoBytes || l.logged[origin] || len(l.logged) == maxLoggedOrigins {
 		return
 	}
+
 	l.logged[origin] = true
 	l.log.Info("refused a web page of another origin: to allow the page, add its origin to --cors-origins", zap.String("origin", origin))
 }

@@ -30,6 +30,7 @@ func limitEcho(r *http.Request) {
 			values[0] = values[0][:maxEchoBytes] + "(...)" // the suffix keeps the value invalid
 		}
 	}
+
 	if strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "grpc-web") && r.Body != http.NoBody {
 		r.Body = &messageFrames{ReadCloser: r.Body}
 	}
@@ -53,13 +54,16 @@ func (f *messageFrames) Read(p []byte) (int, error) {
 		f.payload -= int64(n)
 		return n, err
 	}
+
 	n, err := f.ReadCloser.Read(p[:min(len(p), len(f.prefix)-f.filled)])
 	f.filled += copy(f.prefix[f.filled:], p[:n])
 	if f.prefix[0]&trailerFlag != 0 {
 		return 0, invalidf("a gRPC-Web request has no trailers: send only the message")
 	}
+
 	if f.filled == len(f.prefix) {
-		f.filled, f.payload = 0, int64(binary.BigEndian.Uint32(f.prefix[1:]))
+		f.filled = 0
+		f.payload = int64(binary.BigEndian.Uint32(f.prefix[1:]))
 	}
 	return n, err
 }

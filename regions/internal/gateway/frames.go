@@ -15,7 +15,8 @@ type smallFrames struct{ http.ResponseWriter }
 func (w smallFrames) Write(p []byte) (written int, err error) {
 	for part := range slices.Chunk(p, maxFrameBytes) {
 		n, err := w.ResponseWriter.Write(part)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

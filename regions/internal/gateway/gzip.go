@@ -41,7 +41,8 @@ type gzipReader struct {
 // Reset starts to decompress src, and always returns nil. If the gzip header is invalid, the next Read returns the
 // error. Connect passes an error from Read to the client unchanged, but would reword an error from Reset.
 func (g *gzipReader) Reset(src io.Reader) error {
-	g.remaining, g.resetErr = MaxBodyBytes, g.reader.Reset(http.MaxBytesReader(nil, io.NopCloser(src), maxGzipBytes))
+	g.remaining = MaxBodyBytes
+	g.resetErr = g.reader.Reset(http.MaxBytesReader(nil, io.NopCloser(src), maxGzipBytes))
 	return nil
 }
 
@@ -49,6 +50,7 @@ func (g *gzipReader) Read(p []byte) (int, error) {
 	if g.resetErr != nil {
 		return 0, gzipError(g.resetErr)
 	}
+
 	n, err := g.reader.Read(p[:min(len(p), g.remaining+1)])
 	switch {
 	case n > g.remaining:

@@ -27,10 +27,12 @@ func explainJSON(data []byte, desc protoreflect.MessageDescriptor) *decodeError 
 	if offset := invalidUTF8Offset(data); offset >= 0 {
 		return requestError("the body is not UTF-8 at byte %d: send JSON in UTF-8", offset)
 	}
+
 	var object json.RawMessage
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, &object)); ok {
 		return requestError("the body is invalid JSON at byte %d: send a JSON object", syntax.Offset)
 	}
+
 	if err := checkObject(object, desc); err != nil {
 		return err
 	}
@@ -42,6 +44,7 @@ func invalidUTF8Offset(data []byte) int {
 	if utf8.Valid(data) {
 		return -1
 	}
+
 	for offset := 0; ; {
 		r, size := utf8.DecodeRune(data[offset:])
 		if r == utf8.RuneError && size == 1 {
@@ -57,12 +60,14 @@ func checkObject(raw json.RawMessage, desc protoreflect.MessageDescriptor) *deco
 	if first, _ := dec.Token(); first != json.Delim('{') {
 		return requestError("the body is not a JSON object: send an object with %s", fieldList(desc))
 	}
+
 	seen := make(map[protoreflect.Name]bool)
 	for dec.More() {
 		key, _ := dec.Token()
 		name, _ := key.(string)
 		var value json.RawMessage
 		_ = dec.Decode(&value)
+
 		field := fieldByName(desc, name)
 		switch {
 		case field == nil:
@@ -71,6 +76,7 @@ func checkObject(raw json.RawMessage, desc protoreflect.MessageDescriptor) *deco
 			return fieldError(field, "appears twice: send it once")
 		}
 		seen[field.Name()] = true
+
 		if err := checkField(value, field); err != nil {
 			return err
 		}
@@ -85,19 +91,23 @@ func checkField(raw json.RawMessage, field protoreflect.FieldDescriptor) *decode
 	if !field.IsList() {
 		return checkValue(raw, field)
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	if first, _ := dec.Token(); first != json.Delim('[') {
 		return fieldError(field, "must be a JSON array")
 	}
+
 	var items []json.RawMessage
 	for dec.More() {
 		if len(items) == rpc.MaxBatch { // stopping here keeps a long list cheap to reject
 			return tooManyIDs(field)
 		}
+
 		var item json.RawMessage
 		_ = dec.Decode(&item) // raw is well-formed
 		items = append(items, item)
 	}
+
 	for i, item := range items {
 		if err := checkValue(item, field); err != nil {
 			err.field += fmt.Sprintf("[%d]", i)
@@ -114,31 +124,32 @@ func tooManyIDs(field protoreflect.FieldDescriptor) *decodeError {
 // checkValue returns an error if the JSON value raw does not fit the field's type. To find out, it lets protojson decode
 // the value into a wrapper message for that type, such as wrapperspb.Int64Value.
 func checkValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *decodeError {
-	var probe proto.Message
-	var want string
+	decodeInto := func(wrapper proto.Message, message string) *decodeError {
+		if protojson.Unmarshal(raw, wrapper) != nil {
+			return fieldError(field, message)
+		}
+		return nil
+	}
+
 	switch field.Kind() {
 	case protoreflect.EnumKind:
 		return checkEnum(raw, field)
 	case protoreflect.StringKind:
-		probe, want = &wrapperspb.StringValue{}, "must be a string of valid Unicode"
+		return decodeInto(&wrapperspb.StringValue{}, "must be a string of valid Unicode")
 	case protoreflect.Int64Kind:
-		probe, want = &wrapperspb.Int64Value{}, "must be a whole number of 64 bits"
+		return decodeInto(&wrapperspb.Int64Value{}, "must be a whole number of 64 bits")
 	case protoreflect.Int32Kind:
-		probe, want = &wrapperspb.Int32Value{}, "must be a whole number of 32 bits"
+		return decodeInto(&wrapperspb.Int32Value{}, "must be a whole number of 32 bits")
 	case protoreflect.BoolKind:
-		probe, want = &wrapperspb.BoolValue{}, "must be true or false"
+		return decodeInto(&wrapperspb.BoolValue{}, "must be true or false")
 	case protoreflect.MessageKind:
-		probe, want = &durationpb.Duration{}, `must be a duration in seconds, such as "1.5s"`
 		if field.Message().Name() == "Timestamp" {
-			probe, want = &timestamppb.Timestamp{}, `must be a time with a zone, such as "2026-12-01T00:00:00Z"; in a URL, write + as %2B`
+			return decodeInto(&timestamppb.Timestamp{}, `must be a time with a zone, such as "2026-12-01T00:00:00Z"; in a URL, write + as %2B`)
 		}
+		return decodeInto(&durationpb.Duration{}, `must be a duration in seconds, such as "1.5s"`)
 	default:
 		return nil // no request has a field of another kind
 	}
-	if protojson.Unmarshal(raw, probe) != nil {
-		return fieldError(field, want)
-	}
-	return nil
 }
 
 func checkEnum(raw json.RawMessage, field protoreflect.FieldDescriptor) *decodeError {
@@ -147,10 +158,12 @@ func checkEnum(raw json.RawMessage, field protoreflect.FieldDescriptor) *decodeE
 	if json.Unmarshal(raw, &name) == nil && values.ByName(name) != nil {
 		return nil
 	}
+
 	var names []string
 	for i := 1; i < values.Len(); i++ { // the first value means "unspecified"
 		names = append(names, string(values.Get(i).Name()))
 	}
+
 	last := len(names) - 1
 	return fieldError(field, "must be "+strings.Join(names[:last], ", ")+" or "+names[last])
 }

@@ -63,6 +63,7 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 		if i > 0 {
 			w.raw(",", "")
 		}
+
 		w.string(`{"videoId":`, outcome.GetVideoId())
 		w.counts(outcome.GetCounts())
 		if failure := outcome.GetError(); failure != nil {
@@ -81,11 +82,13 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 func (w *jsonWriter) changesPage(m *likewisev1.ListChangesResponse) {
 	const changeBytes = 256 // enough for ids of the usual length, so that the buffer grows only once
 	w.buf = slices.Grow(w.buf, changeBytes*len(m.GetChanges()))
+
 	w.raw(`{"changes":[`, "")
 	for i, c := range m.GetChanges() {
 		if i > 0 {
 			w.raw(",", "")
 		}
+
 		w.string(`{"id":`, c.GetId())
 		w.string(`,"videoId":`, c.GetVideoId())
 		w.string(`,"userId":`, c.GetUserId())
@@ -96,6 +99,7 @@ func (w *jsonWriter) changesPage(m *likewisev1.ListChangesResponse) {
 		w.enum(`,"cause":`, likewisev1.Cause_name, int32(c.GetCause()))
 		w.raw("}", "")
 	}
+
 	w.string(`],"cursor":`, m.GetCursor())
 	w.raw(`,"more":`, strconv.FormatBool(m.GetMore()))
 	w.time(`,"asOf":`, m.GetAsOf())
@@ -107,6 +111,7 @@ func (w *jsonWriter) counts(c *likewisev1.Counts) {
 	if c == nil {
 		return
 	}
+
 	w.int64(`,"counts":{"likes":`, c.GetLikes())
 	if c.Dislikes != nil {
 		w.int64(`,"dislikes":`, c.GetDislikes())
@@ -140,6 +145,7 @@ func (w *jsonWriter) string(prefix, s string) {
 			return
 		}
 	}
+
 	w.raw(prefix, `"`)
 	w.raw(s, `"`)
 }
@@ -158,13 +164,16 @@ func (w *jsonWriter) time(prefix string, t *timestamppb.Timestamp) {
 	if t == nil {
 		return
 	}
+
 	w.raw(prefix, `"`)
 	w.buf = time.Unix(t.GetSeconds(), 0).UTC().AppendFormat(w.buf, time.RFC3339)
+
 	if nanos := int64(t.GetNanos()); nanos > 0 {
 		digits := 1e9 + nanos // keeps the leading zeros; the decimal point overwrites the extra digit 1
 		for digits%1000 == 0 {
 			digits /= 1000
 		}
+
 		point := len(w.buf) - len("Z")
 		w.buf = append(strconv.AppendInt(w.buf[:point], digits, 10), 'Z')
 		w.buf[point] = '.'

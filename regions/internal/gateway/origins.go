@@ -42,6 +42,7 @@ func validateOrigin(entry string) error {
 	scheme, host, port := splitOrigin(entry)
 	defaultPort, isHTTP := map[string]string{"http": "80", "https": "443"}[scheme]
 	_, portErr := strconv.ParseUint(port, 10, 16)
+
 	switch {
 	case entry == anyLoopback, entry == "file://": // some web views send "file://" for an app's own pages
 		return nil
@@ -66,10 +67,12 @@ func (o Origins) allows(origin string) bool {
 		if entry == anyLoopback {
 			return isLoopbackOrigin(origin)
 		}
+
 		prefix, suffix, hasWildcard := strings.Cut(entry, "*")
 		if !hasWildcard {
 			return origin == entry
 		}
+
 		rest, hasPrefix := strings.CutPrefix(origin, prefix)
 		label, hasSuffix := strings.CutSuffix(rest, suffix)
 		return hasPrefix && hasSuffix && isLabel(label)

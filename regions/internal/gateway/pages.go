@@ -19,6 +19,7 @@ func pageHandlers(cfg Config) map[string]http.Handler {
 		pages["/"] = staticPage("text/html; charset=utf-8", cfg.IndexPage)
 	}
 	maps.Copy(pages, cfg.Pages)
+
 	for path, page := range pages {
 		pages[path] = onlyGet(page)
 	}

@@ -22,15 +22,24 @@ import (
 //
 //nolint:gochecknoglobals // never modified
 var (
-	problemNotFound  = rpc.Problem{Code: connect.CodeNotFound, Status: http.StatusNotFound, Slug: "not-found", Title: "There is nothing here"}
-	problemNotServed = rpc.Problem{Code: connect.CodeUnimplemented, Status: http.StatusNotFound, Slug: problemNotFound.Slug, Title: problemNotFound.Title}
-	problemMethod    = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusMethodNotAllowed, Slug: "method-not-allowed", Title: "The path does not accept this method"}
-	problemTooLarge  = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusRequestEntityTooLarge, Slug: "too-large", Title: "The request is too large"}
-	problemHeaders   = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusRequestHeaderFieldsTooLarge, Slug: problemTooLarge.Slug, Title: problemTooLarge.Title}
-	problemMediaType = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusUnsupportedMediaType, Slug: "unsupported-media-type", Title: "The body's format is not supported"}
+	problemNotFound  = httpProblem(connect.CodeNotFound, http.StatusNotFound, "not-found", "There is nothing here")
+	problemNotServed = httpProblem(connect.CodeUnimplemented, http.StatusNotFound, problemNotFound.Slug, problemNotFound.Title)
+
+	problemMethod = httpProblem(connect.CodeInvalidArgument, http.StatusMethodNotAllowed,
+		"method-not-allowed", "The path does not accept this method")
+	problemTooLarge = httpProblem(connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge,
+		"too-large", "The request is too large")
+	problemHeaders = httpProblem(connect.CodeInvalidArgument, http.StatusRequestHeaderFieldsTooLarge,
+		problemTooLarge.Slug, problemTooLarge.Title)
+	problemMediaType = httpProblem(connect.CodeInvalidArgument, http.StatusUnsupportedMediaType,
+		"unsupported-media-type", "The body's format is not supported")
+
+	tooLargeMessage = fmt.Sprintf("the request is larger than %d bytes: send a smaller one", MaxBodyBytes)
 )
 
-var tooLargeMessage = fmt.Sprintf("the request is larger than %d bytes: send a smaller one", MaxBodyBytes) //nolint:gochecknoglobals // never modified
+func httpProblem(code connect.Code, status int, slug, title string) rpc.Problem {
+	return rpc.Problem{Code: code, Status: status, Slug: slug, Title: title}
+}
 
 func tooLarge() *connect.Error { return rpc.NewError(problemTooLarge, tooLargeMessage) }
 
@@ -81,6 +90,7 @@ func writeProblem(w http.ResponseWriter, err *connect.Error) {
 	enc := json.NewEncoder(&body)
 	enc.SetEscapeHTML(false) // keeps "<" and "&" readable
 	_ = enc.Encode(problem)  // strings, numbers and the database's times cannot fail
+
 	header := w.Header()
 	for name, values := range err.Meta() {
 		header[http.CanonicalHeaderKey(name)] = values
@@ -88,6 +98,7 @@ func writeProblem(w http.ResponseWriter, err *connect.Error) {
 	header.Set(rpc.RequestIDHeader, problem.RequestID)
 	header.Set("Content-Type", "application/problem+json")
 	header.Set("Content-Length", strconv.Itoa(body.Len()))
+
 	w.WriteHeader(problem.Status)
 	_, _ = w.Write(body.Bytes()) // fails only if the client has disconnected
 }
@@ -95,20 +106,23 @@ func writeProblem(w http.ResponseWriter, err *connect.Error) {
 func newProblemBody(err *connect.Error) problemBody {
 	problem := rpc.ProblemOf(err)
 	body := problemBody{
-		Type:   "urn:likewise:problem:" + problem.Slug,
-		Title:  problem.Title,
-		Status: problem.Status,
-		Detail: err.Message(),
-		Code:   err.Code().String(),
+		Type:      "urn:likewise:problem:" + problem.Slug,
+		Title:     problem.Title,
+		Status:    problem.Status,
+		Detail:    err.Message(),
+		Code:      err.Code().String(),
+		RequestID: err.Meta().Get(rpc.RequestIDHeader),
 	}
-	if body.RequestID = err.Meta().Get(rpc.RequestIDHeader); body.RequestID == "" { // the request did not reach the interceptors
+	if body.RequestID == "" { // the request did not reach the interceptors
 		body.RequestID = rpc.NewRequestID()
 	}
+
 	for _, encoded := range err.Details() {
 		message, _ := encoded.Value() // a detail that cannot be decoded matches no case
 		switch detail := message.(type) {
 		case *likewisev1.VersionMismatch:
-			body.Reaction, body.Version = detail.GetReaction().String(), strconv.FormatInt(detail.GetVersion(), 10)
+			body.Reaction = detail.GetReaction().String()
+			body.Version = strconv.FormatInt(detail.GetVersion(), 10)
 		case *likewisev1.VideoNotActive:
 			body.State = detail.GetState().String()
 		case *likewisev1.LimitExceeded:
@@ -121,6 +135,7 @@ func newProblemBody(err *connect.Error) problemBody {
 			for _, v := range detail.GetViolations() {
 				body.Violations = append(body.Violations, violation{Field: jsonPath(v.GetField()), Message: v.GetMessage()})
 			}
+
 			// The validator's message names fields as the .proto file does (video_id). Rewrite the message with the JSON
 			// names (videoId), which REST clients know.
 			if body.Detail == rpc.DescribeViolations(detail, protovalidate.FieldPathString) {

@@ -48,6 +48,7 @@ func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *h
 			remaining:      MaxBodyBytes + envelopeBytes,
 		}
 		x.call.Began = time.Now()
+
 		defer x.observe(observer, r)
 		serve(x, r)
 	})
@@ -60,6 +61,7 @@ func rejectHandler(observer *rpc.Observer, procedure string, err *connect.Error)
 			x.reject(err)
 			return
 		}
+
 		x.code = err.Code()
 		_ = connect.NewErrorWriter().Write(x, r, err) // fails only if the client has disconnected
 	})
@@ -75,9 +77,11 @@ func (x *exchange) observe(observer *rpc.Observer, r *http.Request) {
 		x.code = connect.CodeInternal
 		defer panic(reason) //nolint:forbidigo // mux.recoverPanic logs this panic
 	}
+
 	if x.call.Counted {
 		return
 	}
+
 	observer.Count(x.call.Procedure, x.errorCode(), x.call.Began)
 	if reason == nil {
 		x.drainBody(r)
@@ -106,6 +110,7 @@ func (x *exchange) drainBody(r *http.Request) {
 	if r.ProtoMajor != 1 || r.ContentLength == 0 {
 		return
 	}
+
 	x.Flush()
 	_, _ = io.CopyN(io.Discard, x.body, maxDrainBytes) // the body may be shorter
 }
@@ -124,11 +129,13 @@ func (x *exchange) WriteHeader(status int) {
 	if x.status == 0 {
 		x.status = status
 	}
+
 	bodyless := status == http.StatusMethodNotAllowed || status == http.StatusUnsupportedMediaType
 	if x.call.Counted || x.usage == "" || !bodyless {
 		x.ResponseWriter.WriteHeader(status)
 		return
 	}
+
 	x.code = connect.CodeInvalidArgument
 	writeConnectError(x.ResponseWriter, status, x.code, x.usage)
 }
@@ -164,12 +171,15 @@ func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 func (x *exchange) Read(p []byte) (int, error) {
 	n, err := x.body.Read(p[:min(len(p), x.remaining+1)])
 	if n > x.remaining {
-		n, err = 0, tooLarge()
+		n = 0
+		err = tooLarge()
 	}
 	x.remaining -= n
+
 	if err == nil || errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return n, err
 	}
+
 	public := bodyError(err)
 	x.code = public.Code()
 	return n, public
@@ -183,6 +193,7 @@ func bodyError(err error) *connect.Error {
 	if public, ok := errors.AsType[*connect.Error](err); ok {
 		return public
 	}
+
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return rpc.NewError(rpc.ProblemDeadline, "the body did not arrive in time, nothing was changed; send it faster")

@@ -24,6 +24,7 @@ func eventsHandler(cfg Config) http.Handler {
 		req, _ := call.Request.(*likewisev1.WatchCountsRequest)
 		return cfg.Watch(ctx, req, call.Stream)
 	})
+
 	return observed(cfg.Observer, likewisev1connect.ReactionServiceWatchCountsProcedure, func(x *exchange, r *http.Request) {
 		if r.Method != http.MethodGet {
 			x.reject(methodNotAllowed(x, http.MethodGet))
@@ -32,6 +33,7 @@ func eventsHandler(cfg Config) http.Handler {
 		if cfg.PublicCounts {
 			x.Header().Set("Access-Control-Allow-Origin", "*")
 		}
+
 		query, err := url.ParseQuery(r.URL.RawQuery)
 		if err != nil || len(query) != 1 || !query.Has("videoIds") {
 			x.reject(invalidf("this path accepts only the query parameter videoIds, once for each video"))
@@ -41,9 +43,12 @@ func eventsHandler(cfg Config) http.Handler {
 			x.reject(malformedQuery())
 			return
 		}
+
 		stream := &eventStream{w: x}
-		x.call.Request, x.call.Stream = &likewisev1.WatchCountsRequest{VideoIds: query["videoIds"]}, stream
+		x.call.Request = &likewisev1.WatchCountsRequest{VideoIds: query["videoIds"]}
+		x.call.Stream = stream
 		err = watch(rpc.WithCall(r.Context(), &x.call), &x.call)
+
 		// Send an error response only if the stream has not started, because the first event has otherwise already sent
 		// status 200. A started stream just ends, and the client reconnects.
 		if !stream.started {
@@ -65,6 +70,7 @@ func (s *eventStream) Send(value any) error {
 		s.w.Header().Set("Content-Type", "text/event-stream")
 		s.started = true
 	}
+
 	event := []byte(": keep-alive\n\n")
 	if message, _ := value.(proto.Message); proto.Size(message) > 0 {
 		data, err := appendJSON([]byte("data: "), message)
@@ -73,6 +79,7 @@ func (s *eventStream) Send(value any) error {
 		}
 		event = append(data, "\n\n"...)
 	}
+
 	if _, err := s.w.Write(event); err != nil {
 		return err
 	}

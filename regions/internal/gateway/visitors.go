@@ -16,6 +16,7 @@ func visitorsHandler(cfg Config) http.Handler {
 	// A browser sends this POST without a CORS preflight request, so CORS would not stop a web page of another origin
 	// from requesting tokens. The handler therefore checks the origin itself.
 	sameOrigin := http.NewCrossOriginProtection()
+
 	return observed(cfg.Observer, visitorsPath, func(x *exchange, r *http.Request) {
 		var err error
 		switch {
@@ -31,11 +32,13 @@ func visitorsHandler(cfg Config) http.Handler {
 				if err != nil {
 					return err
 				}
+
 				x.Header().Set("Content-Type", "application/json")
 				fmt.Fprintf(x, `{"token":%q}`, token)
 				return nil
 			})
 		}
+
 		if err != nil {
 			x.reject(err)
 		}

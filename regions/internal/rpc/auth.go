@@ -8,8 +8,8 @@ import (
 )
 
 // Authenticate returns an Interceptor that identifies the caller by the bearer token, and puts the caller into
-// the context. [table] maps each RPC's name to the access level that the RPC requires. Calls of an RPC that is
-// not in [table] are rejected.
+// the context. table maps each RPC's name to the access level that the RPC requires. Calls of an RPC that is
+// not in table are rejected.
 func Authenticate(authenticator *auth.Authenticator, table map[string]auth.Access) Interceptor {
 	return ByKind(
 		func(ctx context.Context, call *Call, next Handler) error {

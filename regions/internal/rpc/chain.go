@@ -45,11 +45,15 @@ func (c Chain) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		call.connectResponse, err = next(ctx, call.connectRequest)
 		return err
 	})
+
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 		call := callOrNew(ctx)
-		call.Procedure, call.Header, call.RemoteAddr = req.Spec().Procedure, req.Header(), req.Peer().Addr
+		call.Procedure = req.Spec().Procedure
+		call.Header = req.Header()
+		call.RemoteAddr = req.Peer().Addr
 		call.Request, _ = req.Any().(proto.Message)
 		call.connectRequest = req
+
 		if err := serve(ctx, call); err != nil {
 			return nil, err
 		}
@@ -62,10 +66,15 @@ func (c Chain) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 	serve := c.Then(func(ctx context.Context, call *Call) error {
 		return next(ctx, &interceptedConn{StreamingHandlerConn: call.connectStream, call: call})
 	})
+
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		call := callOrNew(ctx)
-		call.Procedure, call.Header, call.RemoteAddr = conn.Spec().Procedure, conn.RequestHeader(), conn.Peer().Addr
-		call.Stream, call.connectStream = conn, conn
+		call.Procedure = conn.Spec().Procedure
+		call.Header = conn.RequestHeader()
+		call.RemoteAddr = conn.Peer().Addr
+		call.Stream = conn
+		call.connectStream = conn
+
 		return serve(ctx, call)
 	}
 }

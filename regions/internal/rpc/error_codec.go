@@ -26,6 +26,7 @@ func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error
 			if !ok {
 				return nil, nil
 			}
+
 			details := []proto.Message{encode(matched)}
 			if d, ok := details[0].(interface{ GetRetryAfter() *durationpb.Duration }); ok {
 				details = append(details, retryAfter(d.GetRetryAfter().AsDuration()))
@@ -41,16 +42,18 @@ func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error
 	}
 }
 
-// sentinel returns the codec for a sentinel error, such as ErrDraining. The codec encodes [target] as the protobuf
-// message [detail], and decodes that message back to [target].
+// sentinel returns the codec for a sentinel error, such as ErrDraining. The codec encodes target as the protobuf
+// message detail, and decodes that message back to target.
 func sentinel(target error, detail proto.Message) errorCodec {
 	return sentinelAs(target, target, detail)
 }
 
-// sentinelAs is like [sentinel], but decoding the detail from a peer returns the parameter [decoded] instead
-// of [target]. The error [decoded] must wrap [target].
+// sentinelAs is like [sentinel], but decoding the detail from a peer returns the parameter decoded instead
+// of target. The error decoded must wrap target.
 func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
-	match, details := is(target), []proto.Message{detail}
+	match := is(target)
+	details := []proto.Message{detail}
+
 	return errorCodec{
 		encode: func(err error) ([]proto.Message, error) { return details, match(err) },
 		decode: func(received proto.Message) error {
@@ -62,7 +65,7 @@ func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 	}
 }
 
-// aboutCall returns an encode-only codec for an error such as an invalid request or a timeout. [match] finds that
+// aboutCall returns an encode-only codec for an error such as an invalid request or a timeout. match finds that
 // error in a chain of wrapped errors. There is no decoder, because such an error from a peer describes the call
 // between the two nodes, and must not reach the client.
 func aboutCall(match func(error) error) errorCodec {

@@ -86,7 +86,10 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 			func(*likewisev1.VideoNotActive) error { return &storage.VideoDeletedError{} }),
 	},
 	{
-		Problem{connect.CodeAlreadyExists, http.StatusUnprocessableEntity, "idempotency-key-reused", "The idempotency key was used for another request"},
+		Problem{
+			connect.CodeAlreadyExists, http.StatusUnprocessableEntity,
+			"idempotency-key-reused", "The idempotency key was used for another request",
+		},
 		"the idempotency key was used with another reaction or expected version; use a new key",
 		withDetail(
 			func(e *storage.KeyReusedError) *likewisev1.IdempotencyKeyReused {

@@ -66,10 +66,12 @@ func NewError(problem Problem, message string, details ...proto.Message) *connec
 	if problem.Code == connect.CodeUnauthenticated {
 		public.Meta().Set("WWW-Authenticate", "Bearer")
 	}
+
 	for _, detail := range details {
 		if encoded, err := connect.NewErrorDetail(detail); err == nil { // fails only for invalid UTF-8
 			public.AddDetail(encoded)
 		}
+
 		switch detail := detail.(type) {
 		case *likewisev1.RetryAfter:
 			public.Meta().Set("Retry-After", strconv.Itoa(int(math.Ceil(detail.GetDelay().AsDuration().Seconds()))))
@@ -97,16 +99,19 @@ func ToConnect(err error) *connect.Error {
 		if matched == nil {
 			continue
 		}
+
 		if _, unchanged := errors.AsType[*NothingChangedError](err); unchanged && len(details) == 0 {
 			details = []proto.Message{&likewisev1.NothingChanged{}}
 		}
 		return NewError(row.problem, cmp.Or(row.message, matched.Error()), details...)
 	}
+
 	if public, ok := errors.AsType[*connect.Error](err); ok {
 		if _, own := public.Unwrap().(*problemError); own { //nolint:errorlint // only an error that NewError built itself is public
 			return public
 		}
 	}
+
 	return NewError(ProblemInternal, "internal error; a write may or may not have been applied")
 }
 
@@ -117,11 +122,13 @@ func publicError(ctx context.Context, err error) *connect.Error {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		return ToConnect(err)
 	}
+
 	if errors.Is(err, storage.ErrOutcomeUnknown) {
 		problem := problemOutcomeUnknown
 		problem.Code = connect.CodeCanceled
 		return NewError(problem, "the caller went away, outcome unknown; repeat with an idempotency key", &likewisev1.OutcomeUnknown{})
 	}
+
 	if _, unchanged := errors.AsType[*NothingChangedError](err); unchanged {
 		return ToConnect(&NothingChangedError{context.Canceled})
 	}

@@ -42,6 +42,7 @@ func FromItemError(item *likewisev1.ItemError) error {
 	if code.UnmarshalText([]byte(item.GetCode())) != nil {
 		code = connect.CodeUnknown // a code from a newer release
 	}
+
 	for _, encoded := range item.GetDetails() {
 		if detail, err := encoded.UnmarshalNew(); err == nil {
 			if decoded := decodeDetail(code, item.GetMessage(), detail); decoded != nil {
@@ -67,12 +68,14 @@ func decodeDetail(code connect.Code, message string, detail proto.Message) error
 		if row.problem.Code != code || row.decode == nil {
 			continue
 		}
+
 		decoded := row.decode(detail)
 		if decoded != nil && row.message == message {
 			return decoded
 		}
 		first = cmp.Or(first, decoded)
 	}
+
 	switch detail.(type) { // these two details can come with any code
 	case *likewisev1.OutcomeUnknown:
 		return errPeerUnknown

@@ -45,16 +45,22 @@ func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
 		e.succeeded++
 		return nil
 	}
+
 	if e.failures == nil {
 		e.failures = make(map[failureClass]failures)
 	}
+
 	public := publicError(ctx, err)
 	class := classify(ctx, public, err)
+
 	failed := e.failures[class]
-	if failed.count++; failed.first == nil {
-		failed.first, failed.requestID = err, identifyBatch(ctx)
+	failed.count++
+	if failed.first == nil {
+		failed.first = err
+		failed.requestID = identifyBatch(ctx)
 	}
 	e.failures[class] = failed
+
 	return ToItemError(public)
 }
 
@@ -63,6 +69,7 @@ func (e *ItemErrors) Report() {
 	if e.succeeded > 0 {
 		e.observer.batchItems.WithLabelValues(e.procedure, labelOK).Add(float64(e.succeeded))
 	}
+
 	for class, failed := range e.failures {
 		e.observer.batchItems.WithLabelValues(e.procedure, class.label).Add(float64(failed.count))
 		e.observer.logFailure(class.level, failed.first,

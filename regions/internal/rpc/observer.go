@@ -58,7 +58,8 @@ func NewObserver(log *zap.Logger, reg prometheus.Registerer) *Observer {
 		}, []string{"procedure"}),
 		calls: metrics.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_calls_total",
-			Help: "Calls served, by code. A high share of unavailable or internal: users see errors. Canceled includes calls that missed a client's own deadline of less than 0.9 s. " +
+			Help: "Calls served, by code. A high share of unavailable or internal: users see errors. " +
+				"Canceled includes calls that missed a client's own deadline of less than 0.9 s. " +
 				"The code projection_lag means that a client asked for newer counts than asynchronous counting had.",
 		}, []string{"procedure", "code"}),
 		batchItems: metrics.NewCounterVec(prometheus.CounterOpts{
@@ -76,18 +77,22 @@ func NewObserver(log *zap.Logger, reg prometheus.Registerer) *Observer {
 // Observe logs the full error once, and returns the public error as a *connect.Error.
 func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err error) {
 	call.Counted = true
-	began, label := time.Now(), connect.CodeInternal.String()
+	began := time.Now()
+	label := connect.CodeInternal.String() // a panic leaves this label
 	defer func() { o.count(call.Procedure, label, began) }()
 	defer o.recoverPanic(ctx, call.Procedure, &err)
 
-	if err = next(ctx, call); err == nil {
+	err = next(ctx, call)
+	if err == nil {
 		label = labelOK
 		o.failures.Record(nil)
 		return nil
 	}
+
 	public := publicError(ctx, err)
 	failure := classify(ctx, public, err)
 	label = failure.label
+
 	id := identify(ctx, public)
 	o.logFailure(failure.level, err, zap.String("procedure", call.Procedure), zap.String("code", label), id)
 	return public
@@ -98,6 +103,7 @@ func (o *Observer) logFailure(level zapcore.Level, err error, fields ...zap.Fiel
 	if level >= zap.WarnLevel {
 		o.extendFailures()
 	}
+
 	if level == zap.WarnLevel {
 		o.failures.Record(err, fields...)
 	} else if line := o.log.Check(level, "call failed"); line != nil {
@@ -108,6 +114,7 @@ func (o *Observer) logFailure(level zapcore.Level, err error, fields ...zap.Fiel
 func (o *Observer) extendFailures() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	now := time.Now()
 	if now.Sub(o.lastFailure) >= failureGap {
 		o.firstFailure = now
@@ -119,6 +126,7 @@ func (o *Observer) extendFailures() {
 func (o *Observer) Failing() time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if time.Since(o.lastFailure) >= failureGap {
 		return 0
 	}
@@ -150,7 +158,8 @@ func (o *Observer) recoverPanic(ctx context.Context, procedure string, err *erro
 	default:
 		o.CountPanic()
 		public := ToConnect(ErrPanic)
-		o.log.Error("call panicked", zap.String("procedure", procedure), identify(ctx, public), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
+		id := identify(ctx, public)
+		o.log.Error("call panicked", zap.String("procedure", procedure), id, zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
 		*err = public
 	}
 }
@@ -176,6 +185,7 @@ func classify(ctx context.Context, public *connect.Error, cause error) failureCl
 	code := public.Code()
 	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)
 	_, limited := errors.AsType[*storage.LimitError](cause)
+
 	switch {
 	case expired && ctx.Value(shortDeadlineKey{}) != nil:
 		return failureClass{connect.CodeCanceled.String(), zap.DebugLevel}

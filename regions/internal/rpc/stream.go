@@ -30,6 +30,7 @@ func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
 	if conn == nil {
 		return next(ctx, call)
 	}
+
 	method, ok := conn.Spec().Schema.(protoreflect.MethodDescriptor)
 	if !ok {
 		return fmt.Errorf("procedure %s has no schema", call.Procedure)
@@ -38,10 +39,15 @@ func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
 	if err != nil {
 		return fmt.Errorf("find the request type of %s: %w", call.Procedure, err)
 	}
+
 	call.Request = requestType.New().Interface()
-	if conn.Receive(call.Request) != nil || !errors.Is(conn.Receive(requestType.New().Interface()), io.EOF) {
+	if err := conn.Receive(call.Request); err != nil {
 		return errBadFrames
 	}
+	if err := conn.Receive(requestType.New().Interface()); !errors.Is(err, io.EOF) {
+		return errBadFrames
+	}
+
 	return next(ctx, call)
 }
 
@@ -58,6 +64,7 @@ type interceptedConn struct {
 func (c *interceptedConn) Receive(message any) error {
 	first := !c.received
 	c.received = true
+
 	if into, ok := message.(proto.Message); ok && c.call.Request != nil {
 		if !first {
 			return io.EOF
@@ -65,6 +72,7 @@ func (c *interceptedConn) Receive(message any) error {
 		proto.Merge(into, c.call.Request)
 		return nil
 	}
+
 	err := c.StreamingHandlerConn.Receive(message)
 	if err != nil && (first || !errors.Is(err, io.EOF)) {
 		return errBadFrames
@@ -99,19 +107,22 @@ func (s timedStream) Send(message any) error {
 	if s.stream.Send(message) != nil {
 		return context.Canceled
 	}
+
 	_ = s.response.SetWriteDeadline(time.Time{})
 	return nil
 }
 
-// EndStreams returns an Interceptor that cancels all streams when the context [draining] ends, at shutdown. A
+// EndStreams returns an Interceptor that cancels all streams when the context draining ends, at shutdown. A
 // canceled stream ends without an error, also if the client canceled it. Unary calls are not affected.
 func EndStreams(draining context.Context) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		if call.Stream == nil {
 			return next(ctx, call)
 		}
+
 		ctx, stop := CancelOnDrain(ctx, draining, call.Writer)
 		defer stop()
+
 		if err := next(ctx, call); !errors.Is(err, context.Canceled) {
 			return err
 		}
@@ -119,11 +130,12 @@ func EndStreams(draining context.Context) Interceptor {
 	}
 }
 
-// CancelOnDrain returns a child of ctx that is canceled when the context [draining] ends, at shutdown. At that
+// CancelOnDrain returns a child of ctx that is canceled when the context draining ends, at shutdown. At that
 // moment it also sets a read deadline on w, to interrupt any read of the request's body. The HTTP handler must
 // call stop before the handler returns.
 func CancelOnDrain(ctx, draining context.Context, w http.ResponseWriter) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
+
 	var interrupting sync.WaitGroup
 	interrupting.Add(1)
 	unregister := context.AfterFunc(draining, func() {
@@ -131,8 +143,12 @@ func CancelOnDrain(ctx, draining context.Context, w http.ResponseWriter) (_ cont
 		cancel()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // fails only if no read can be in progress
 	})
+
 	return ctx, func() {
-		if cancel(); !unregister() {
+		cancel()
+
+		unregistered := unregister()
+		if !unregistered {
 			interrupting.Wait() // w must not be used after the handler has returned
 		}
 	}

@@ -64,6 +64,7 @@ func Trace(tracer trace.Tracer, authenticator *auth.Authenticator) Interceptor {
 		if tracer == nil {
 			return next(ctx, call)
 		}
+
 		ctx, span := startServerSpan(ctx, tracer, call.Procedure, trustedTraceparent(ctx, authenticator, call))
 		err := next(ctx, call)
 		EndSpan(span, err)
@@ -78,6 +79,7 @@ func trustedTraceparent(ctx context.Context, authenticator *auth.Authenticator, 
 	if traceparent == "" || !guard.TraceToken {
 		return traceparent
 	}
+
 	if caller, err := authenticator.Identify(ctx, call.Header); err != nil || caller.IsVisitor() {
 		return ""
 	}
@@ -89,6 +91,7 @@ func Traceparent(ctx context.Context) string {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		return ""
 	}
+
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
 	return carrier[traceparentHeader]
@@ -116,6 +119,7 @@ func EndSpan(span trace.Span, err error) {
 	if span == nil {
 		return
 	}
+
 	if err != nil {
 		public := ToConnect(err)
 		span.SetAttributes(attribute.String("error.type", ProblemOf(public).Slug))
@@ -123,5 +127,6 @@ func EndSpan(span trace.Span, err error) {
 			span.SetStatus(codes.Error, code.String())
 		}
 	}
+
 	span.End()
 }

@@ -27,10 +27,12 @@ func Validate(ctx context.Context, call *Call, next Handler) error {
 	if knownValid(call.Request) {
 		return next(ctx, call)
 	}
+
 	var options []protovalidate.ValidationOption
 	if guard.SmallErrors {
 		options = append(options, protovalidate.WithFailFast())
 	}
+
 	err := protovalidate.Validate(call.Request, options...)
 	if invalid, ok := errors.AsType[*protovalidate.ValidationError](err); ok {
 		violations := invalid.ToProto()
@@ -39,6 +41,7 @@ func Validate(ctx context.Context, call *Call, next Handler) error {
 	if err != nil {
 		return err
 	}
+
 	return next(ctx, call)
 }
 
@@ -56,13 +59,17 @@ func knownValid(request proto.Message) bool {
 		return validBatch(req.GetVideoIds())
 	case *likewisev1.SetReactionRequest:
 		_, err := ReactionFromProto(req.GetReaction())
-		return err == nil && storage.VideoID(req.GetVideoId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
+		return err == nil && validWrite(req.GetVideoId(), req.GetIdempotencyKey(), req.GetExpectedVersion())
 	case *likewisev1.CastVoteRequest:
 		validAction := req.GetAction() == "like" || req.GetAction() == "dislike" || req.GetAction() == "none"
-		return validAction && storage.VideoID(req.GetContentId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
+		return validAction && validWrite(req.GetContentId(), req.GetIdempotencyKey(), req.GetExpectedVersion())
 	default:
 		return false
 	}
+}
+
+func validWrite(id, key string, expectedVersion int64) bool {
+	return storage.VideoID(id).Valid() && ValidIdempotencyKey(key) && expectedVersion >= 0
 }
 
 func validBatch(ids []string) bool {
