@@ -18,7 +18,6 @@
 //	   countcache  returns counts as fresh as the caller asks
 //	   watch       pushes changed counts to streams
 //	   graceful    shuts an HTTP server down without a failed request
-//	   deadline    makes contexts that start their timer only when needed
 //	0  storage, proto, routing
 //
 // A write passes through these packages in order: gateway, rpc (the interceptors), api, peer, storage.
@@ -31,9 +30,7 @@
 //
 // # Where a change belongs
 //
-//	a new RPC                a method in internal/api, such as in internal/api/reactions.go,
-//	                         and a row in internal/api/access.go
-//	its REST route           internal/gateway/rest_routes.go
+//	a new RPC                internal/api; CONTRIBUTING.md has the steps
 //	a domain error           a row in internal/rpc/error_table.go
 //	a limit                  a storage.Limit constant, listed in storage.AllLimits, and a bucket in limits/limits.go.
 //	                         Reads and erasures are charged in internal/api/limits.go, and writes in

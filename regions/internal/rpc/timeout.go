@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"likewise/regions/internal/deadline"
 )
 
 const (
@@ -23,35 +21,35 @@ const (
 var ErrTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineExceeded)
 
 // Timeout returns an Interceptor that gives each call a deadline. A call without a client timeout may run for
-// [standard]. Any other call may run slightly shorter than its client's timeout, and at most for [longest].
+// defaultTimeout. Any other call may run slightly shorter than its client's timeout, and at most for maxTimeout.
 // The upload of the request's body counts against the deadline.
-func Timeout(standard, longest time.Duration) Interceptor {
+func Timeout(defaultTimeout, maxTimeout time.Duration) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
-		limit := standard
+		limit := defaultTimeout
 		if end, ok := ctx.Deadline(); ok {
 			timeout := time.Until(end)
-			limit = TimeToServe(timeout, longest)
+			limit = TimeToServe(timeout, maxTimeout)
 			if timeout < shortTimeout {
 				ctx = WithShortDeadline(ctx)
 			}
 		} else if !call.Began.IsZero() {
 			limit -= time.Since(call.Began)
-			if limit < standard/2 { // a slow upload must not raise the alert for a slow node
+			if limit < defaultTimeout/2 { // a slow upload must not raise the alert for a slow node
 				ctx = WithShortDeadline(ctx)
 			}
 		}
 
-		ctx, cancel := deadline.WithTimeoutCause(ctx, limit, ErrTimeout)
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, ErrTimeout)
 		defer cancel()
 		return next(ctx, call)
 	}
 }
 
 // TimeToServe returns how long a node may work on a call: slightly less than the client's timeout, and at most
-// [longest]. The margin lets the node's error reach the client in time, so that the client learns whether its
+// maxTimeout. The margin lets the node's error reach the client in time, so that the client learns whether its
 // write was applied.
-func TimeToServe(timeout, longest time.Duration) time.Duration {
-	return min(longest, timeout-min(timeout/4, NetworkReserve))
+func TimeToServe(timeout, maxTimeout time.Duration) time.Duration {
+	return min(maxTimeout, timeout-min(timeout/4, NetworkReserve))
 }
 
 type shortDeadlineKey struct{}
