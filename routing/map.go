@@ -29,17 +29,20 @@ func NewMap(t Topology, nodes []Node) *Map {
 		ready:     make(map[Region][]Node),
 		withSlots: t.Regions(),
 	}
+
 	for _, n := range m.nodes {
 		if n.State == Ready {
 			m.ready[n.Region] = append(m.ready[n.Region], n)
 		}
 	}
+
 	for r := range m.ready {
 		if !slices.Contains(m.withSlots, r) {
 			m.withoutSlots = append(m.withoutSlots, r)
 		}
 	}
 	slices.Sort(m.withoutSlots)
+
 	return m
 }
 
@@ -86,6 +89,7 @@ func (m *Map) HomeShare(name string) float64 {
 		}
 		m.homeSlots.Store(&counts)
 	}
+
 	return float64((*m.homeSlots.Load())[name]) / Slots
 }
 
@@ -98,6 +102,7 @@ func (m *Map) Route(s Slot) []Node {
 	if route := m.routes[s].Load(); route != nil {
 		return *route
 	}
+
 	route := m.route(s)
 	m.routes[s].Store(&route)
 	return route
@@ -106,6 +111,7 @@ func (m *Map) Route(s Slot) []Node {
 func (m *Map) route(s Slot) []Node {
 	home := m.topology.Home(s)
 	route := nodesByWeight(m.ready[home], s)
+
 	for _, tier := range [][]Region{m.withSlots, m.withoutSlots} {
 		for _, r := range regionsByWeight(tier, s) {
 			if r != home {
@@ -113,5 +119,6 @@ func (m *Map) route(s Slot) []Node {
 			}
 		}
 	}
+
 	return slices.Clip(route)
 }

@@ -15,6 +15,7 @@ func weight(name string, s Slot) uint64 {
 	for i := range len(name) {
 		h = (h ^ uint64(name[i])) * 1099511628211
 	}
+
 	h += (uint64(s) + 1) * 0x9e3779b97f4a7c15
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb
@@ -24,7 +25,8 @@ func weight(name string, s Slot) uint64 {
 // byWeight returns a copy of items, sorted by descending weight for the slot and then by name.
 func byWeight[T any](items []T, s Slot, name func(T) string) []T {
 	return slices.SortedFunc(slices.Values(items), func(a, b T) int {
-		x, y := name(a), name(b)
+		x := name(a)
+		y := name(b)
 		return cmp.Or(cmp.Compare(weight(y, s), weight(x, s)), cmp.Compare(x, y))
 	})
 }

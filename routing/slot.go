@@ -37,6 +37,7 @@ func SlotOf(video, user string) Slot {
 	key = append(key, video...)
 	key = append(key, 0)
 	key = append(key, user...)
+
 	sum := sha256.Sum256(key)
 	return Slot(sum[0])
 }

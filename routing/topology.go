@@ -35,6 +35,7 @@ func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 	if epoch < 1 {
 		errs = append(errs, fmt.Errorf("epoch is %d: must be 1 or more", epoch))
 	}
+
 	for slot := 0; slot < Slots; {
 		end := runEnd(&regions, slot)
 		if err := regions[slot].Validate(); err != nil {
@@ -42,9 +43,11 @@ func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 		}
 		slot = end
 	}
+
 	if err := errors.Join(errs...); err != nil {
 		return Topology{}, fmt.Errorf("invalid topology: %w", err)
 	}
+
 	t := Topology{Epoch: epoch, homes: &regions}
 	return t.From(""), nil
 }
@@ -57,6 +60,7 @@ func (t Topology) From(origin string) Topology {
 	for s := range Slots {
 		fmt.Fprintf(h, " %q", t.Home(Slot(s)))
 	}
+
 	t.hash = max(h.Sum64(), 1) // 0 is the hash of the zero Topology
 	return t
 }
@@ -101,6 +105,7 @@ func (t Topology) Regions() []Region {
 	if t.homes == nil {
 		return nil
 	}
+
 	regions := slices.Clone(t.homes[:])
 	slices.Sort(regions)
 	return slices.Compact(regions)
@@ -111,6 +116,7 @@ func (t Topology) LowestSlot(r Region) (Slot, bool) {
 	if t.homes == nil {
 		return 0, false
 	}
+
 	i := slices.Index(t.homes[:], r)
 	return Slot(max(i, 0)), i >= 0 //nolint:gosec // an index of 256 slots
 }
@@ -121,6 +127,7 @@ func validateName(field, name string) error {
 	invalid := func(c rune) bool {
 		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("-_.", c)
 	}
+
 	if name == "" || len(name) > maxNameLength || strings.ContainsFunc(name, invalid) {
 		return fmt.Errorf("%s %q: must be 1 to %d of the characters a-z A-Z 0-9 - _ .", field, name, maxNameLength)
 	}

@@ -27,29 +27,37 @@ const (
 // ends. Other nodes need the metadata to route calls to this node.
 func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 	var firstContact, outvotedSince time.Time
+
 	for end := time.Now().Add(admissionPeriod); time.Now().Before(end); {
 		if !sleep(ctx, admissionInterval) {
 			return nil
 		}
-		now, s := time.Now(), g.latest.Load()
+
+		now := time.Now()
+		s := g.latest.Load()
 		if len(s.others) == 0 && s.duplicate == nil {
 			continue
 		}
 		firstContact = cmp.Or(firstContact, now)
+
 		if err := checkName(ctx, c, s); err != nil {
 			return err
 		}
+
 		if agree, disagree := s.topologyVote(); countAdmitted(disagree) > countAdmitted(agree) {
-			if outvotedSince = cmp.Or(outvotedSince, now); now.Sub(outvotedSince) >= discoveryDelay {
+			outvotedSince = cmp.Or(outvotedSince, now)
+			if now.Sub(outvotedSince) >= discoveryDelay {
 				return newTopologyConflictError(disagree[0])
 			}
 			continue
 		}
 		outvotedSince = time.Time{}
+
 		if !s.announced && now.Sub(firstContact) >= discoveryDelay {
 			g.update(func(s *state) { s.announced = true })
 		}
 	}
+
 	return g.finishAdmission()
 }
 
@@ -70,7 +78,11 @@ func (g *Gossip) finishAdmission() error {
 			return newTopologyConflictError(disagree[0])
 		}
 	}
-	g.update(func(s *state) { s.announced, s.self.Admitted = true, true })
+
+	g.update(func(s *state) {
+		s.announced = true
+		s.self.Admitted = true
+	})
 	g.log.Info("admitted to the cluster", zap.Int("others", len(s.liveOthers())))
 	return nil
 }
@@ -92,6 +104,7 @@ func checkName(ctx context.Context, c *cluster, s *snapshot) error {
 			earlier = append(earlier, m)
 		}
 	}
+
 	if d := s.duplicate; d != nil {
 		// Process d has the same name and incarnation as this node, and only one of the two may keep the name. d
 		// keeps it if d has passed its startup checks (Admitted). Otherwise prefer a process that has published its
@@ -100,6 +113,7 @@ func checkName(ctx context.Context, c *cluster, s *snapshot) error {
 			earlier = append(earlier, *d)
 		}
 	}
+
 	for _, m := range earlier {
 		if c.isRunning(ctx, m) {
 			return &NameTakenError{Name: m.name, GossipAddr: m.gossipAddr.String(), PeerAddr: m.PeerAddr}

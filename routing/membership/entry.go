@@ -65,7 +65,8 @@ func (m member) hasEntry() bool { return m.entry != entry{} }
 func (m member) node() routing.Node {
 	n := routing.Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State, Version: m.Version}
 	if !m.alive() {
-		n.State, n.Left = routing.Dead, m.State == routing.Leaving
+		n.State = routing.Dead
+		n.Left = m.State == routing.Leaving
 	}
 	return n
 }
@@ -76,10 +77,12 @@ func decodeEntry(id identity, metadata []byte) (entry, error) {
 	if len(metadata) == 0 {
 		return entry{}, nil
 	}
+
 	var e entry
 	if err := json.Unmarshal(metadata, &e); err != nil {
 		return entry{}, fmt.Errorf("decoding gossip metadata: %w", err)
 	}
+
 	if err := (member{identity: id, entry: e}).node().Validate(); err != nil {
 		return entry{}, fmt.Errorf("invalid gossip metadata: %w", err)
 	}

@@ -48,5 +48,6 @@ func newTopologyConflictError(other member) error {
 }
 
 func (e *TopologyConflictError) Error() string {
-	return fmt.Sprintf("node %q (%s) has a different topology for epoch %d, so the two nodes use different databases", e.Node, e.PeerAddr, e.Epoch)
+	return fmt.Sprintf("node %q (%s) has a different topology for epoch %d, so the two nodes use different databases",
+		e.Node, e.PeerAddr, e.Epoch)
 }

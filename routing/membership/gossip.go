@@ -35,12 +35,15 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("gossip configuration: %w", err)
 	}
+
 	cfg = cfg.withDefaults()
 	g := &Gossip{cfg: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registerer), bound: make(chan struct{})}
+
 	first := &snapshot{state: newState(cfg.Self, cfg.Initial), replaced: make(chan struct{})}
 	first.routes = routing.NewMap(first.topology, first.nodes())
 	g.metrics.observe(first)
 	g.latest.Store(first)
+
 	return g, nil
 }
 
@@ -78,6 +81,7 @@ func (g *Gossip) stop(c *cluster) error {
 	if s := g.latest.Load(); s.entryChanged() {
 		g.sendEntry(c, s.self.entry)
 	}
+
 	s := g.latest.Load()
 	err := s.sendErr
 	// Send no leave message if another process has the same name and incarnation as this node. The message
@@ -89,6 +93,7 @@ func (g *Gossip) stop(c *cluster) error {
 	if err != nil {
 		g.log.Info("left the cluster without notifying all nodes", zap.Error(err))
 	}
+
 	if err := c.shutdown(); err != nil {
 		return fmt.Errorf("stopping gossip: %w", err)
 	}
@@ -105,6 +110,7 @@ func (g *Gossip) Refresh(ctx context.Context, epoch int64) (*routing.Map, error)
 	if epoch > g.latest.Load().highestEpoch {
 		g.update(func(s *state) { s.highestEpoch = max(s.highestEpoch, epoch) })
 	}
+
 	s, err := g.await(ctx, func(s *snapshot) bool { return s.topology.Epoch >= epoch })
 	if err != nil {
 		return nil, fmt.Errorf("waiting for topology epoch %d: %w", epoch, err)
@@ -128,6 +134,7 @@ func (g *Gossip) SetState(to routing.State) {
 	if to > routing.Leaving {
 		panic("membership: a node cannot set its state to " + to.String()) //nolint:forbidigo // callers pass one of three constants
 	}
+
 	g.update(func(s *state) { s.self.State = to })
 }
 
@@ -139,6 +146,7 @@ func (g *Gossip) SetState(to routing.State) {
 // context.
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.SetState(routing.Leaving)
+
 	s, err := g.await(ctx, func(s *snapshot) bool {
 		return !s.announced || s.sent.State == routing.Leaving || len(s.liveOthers()) == 0
 	})

@@ -39,11 +39,14 @@ const (
 // SeedsRefusedError if the node has found no other member and a seed has rejected most join attempts.
 func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 	j := &joiner{g: g, cluster: c, unresolved: map[string]*failurelog.Log{}, unjoined: map[netip.AddrPort]*failurelog.Log{}}
-	rejections, checkAt := seedRejections{}, time.Now().Add(admissionPeriod)
+	rejections := seedRejections{}
+	checkAt := time.Now().Add(admissionPeriod)
 	shortest := min(minRejoinInterval, g.cfg.RejoinEvery)
+
 	for interval := shortest; ; interval = min(2*interval, g.cfg.RejoinEvery) {
 		start := time.Now()
 		attempts := j.joinMissing(ctx)
+
 		if rejections != nil {
 			rejections.add(attempts)
 		}
@@ -53,7 +56,9 @@ func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 			}
 			rejections = nil
 		}
+
 		g.update(func(s *state) { s.forgetDead(time.Now()) })
+
 		// Count the interval from the start of the join attempts, not from their end. Otherwise an attempt that
 		// takes seconds to time out would delay the next attempt by those seconds.
 		if !sleep(ctx, max(interval-time.Since(start), shortest)) {
@@ -83,6 +88,7 @@ type joinAttempt struct {
 func (j *joiner) joinMissing(ctx context.Context) []joinAttempt {
 	seeds := j.missingSeeds(ctx)
 	j.g.metrics.seedsMissing.Set(float64(len(seeds)))
+
 	attempts := make([]joinAttempt, len(seeds))
 	var group errgroup.Group
 	group.SetLimit(parallelJoins)
@@ -107,13 +113,18 @@ func (j *joiner) joinMissing(ctx context.Context) []joinAttempt {
 func (j *joiner) logAttempts(attempts []joinAttempt) {
 	recovered := j.unjoined
 	j.unjoined = map[netip.AddrPort]*failurelog.Log{}
+
 	for _, a := range attempts {
-		if a.err != nil {
-			j.unjoined[a.seed] = cmp.Or(recovered[a.seed], failurelog.New(j.g.log.With(zap.Stringer("peer", a.seed)), "cannot join a seed; retrying", "joined a seed"))
-			j.unjoined[a.seed].Record(a.err)
-			delete(recovered, a.seed)
+		if a.err == nil {
+			continue
 		}
+
+		seedLog := j.g.log.With(zap.Stringer("peer", a.seed))
+		j.unjoined[a.seed] = cmp.Or(recovered[a.seed], failurelog.New(seedLog, "cannot join a seed; retrying", "joined a seed"))
+		j.unjoined[a.seed].Record(a.err)
+		delete(recovered, a.seed)
 	}
+
 	for _, failures := range recovered {
 		failures.End()
 	}
@@ -125,21 +136,25 @@ func (j *joiner) missingSeeds(ctx context.Context) []netip.AddrPort {
 	for _, m := range j.g.latest.Load().liveOthers() {
 		present = append(present, m.gossipAddr)
 	}
+
 	var missing []netip.AddrPort
 	for _, seed := range j.g.cfg.Seeds {
-		addrs, err := resolveSeed(ctx, seed)
 		if j.unresolved[seed] == nil {
 			j.unresolved[seed] = failurelog.New(j.g.log.With(zap.String("peer", seed)), "cannot resolve a seed; retrying", "resolved a seed")
 		}
+
+		addrs, err := resolveSeed(ctx, seed)
 		if ctx.Err() == nil {
 			j.unresolved[seed].Record(err)
 		}
+
 		for _, addr := range addrs {
 			if !slices.Contains(present, addr) && !slices.Contains(missing, addr) {
 				missing = append(missing, addr)
 			}
 		}
 	}
+
 	return missing
 }
 
@@ -148,10 +163,12 @@ func resolveSeed(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	host, port, _ := parseSeed(seed) // checked by Validate
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return nil, fmt.Errorf("seed %q: %w", seed, err)
 	}
+
 	addrs := make([]netip.AddrPort, len(ips))
 	for i, ip := range ips {
 		addrs[i] = netip.AddrPortFrom(ip.Unmap(), port)
@@ -165,9 +182,11 @@ func ownAddrs(advertised netip.AddrPort, bindAddr string) []netip.AddrPort {
 	own := []netip.AddrPort{advertised}
 	bind, _ := parseBindAddr(bindAddr) // checked by Validate
 	port := cmp.Or(bind.Port(), advertised.Port())
+
 	if !bind.Addr().IsUnspecified() {
 		return append(own, netip.AddrPortFrom(bind.Addr(), port))
 	}
+
 	interfaces, _ := net.InterfaceAddrs() // after an error the node may join itself, which is harmless
 	for _, a := range interfaces {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
@@ -202,6 +221,7 @@ func (r seedRejections) seeds() []string {
 			seeds = append(seeds, seed.String())
 		}
 	}
+
 	slices.Sort(seeds)
 	return seeds
 }

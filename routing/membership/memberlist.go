@@ -62,17 +62,21 @@ func newCluster(g *Gossip) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = d.self.String()
 	conf.Keyring = keyring
 	conf.PushPullInterval = pushPullInterval
 	conf.TCPTimeout = streamTimeout
-	conf.Delegate, conf.Events, conf.Conflict = d, d, d
+	conf.Delegate = d
+	conf.Events = d
+	conf.Conflict = d
 	conf.Logger = log.New(newLogWriter(g.log), "", 0)
 
 	bind, _ := parseBindAddr(g.cfg.BindAddr)                // checked by Validate
 	advertise, _ := parseAdvertiseAddr(g.cfg.AdvertiseAddr) // checked by Validate
-	conf.BindAddr, conf.BindPort = bind.Addr().String(), int(bind.Port())
+	conf.BindAddr = bind.Addr().String()
+	conf.BindPort = int(bind.Port())
 	conf.AdvertisePort = cmp.Or(int(advertise.Port()), conf.BindPort)
 	if advertise.IsValid() {
 		conf.AdvertiseAddr = advertise.Addr().String()
@@ -85,10 +89,12 @@ func newCluster(g *Gossip) (*cluster, error) {
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
+
 	list, err := memberlist.Create(conf)
 	if err != nil {
 		return nil, err
 	}
+
 	// Copy this node's address now, and do not call list.LocalNode later. LocalNode returns a pointer to memory
 	// that list.UpdateNode modifies, so a later read would be a data race.
 	return &cluster{list: list, delegate: d, addr: addrOf(list.LocalNode()), dial: dial}, nil
@@ -111,6 +117,7 @@ func addrOf(n *memberlist.Node) netip.AddrPort {
 // after c.leave. Do not call it concurrently, because older metadata could then overwrite newer metadata.
 func (c *cluster) setMetadata(metadata []byte, timeout time.Duration) error {
 	c.delegate.offered.Store(string(metadata))
+
 	for {
 		// Repeat UpdateNode until memberlist has stored the new metadata. memberlist can drop the update without an
 		// error if, at the same moment, it is denying a report that this node is dead.
@@ -136,6 +143,7 @@ func (c *cluster) isRunning(ctx context.Context, m member) bool {
 	if m.gossipAddr == c.addr || !c.acceptsConnections(ctx, m.gossipAddr) {
 		return false
 	}
+
 	results := make(chan error, parallelPings)
 	for range parallelPings {
 		go func() {
@@ -143,9 +151,12 @@ func (c *cluster) isRunning(ctx context.Context, m member) bool {
 			results <- err
 		}()
 	}
+
 	answered := false
 	for range parallelPings {
-		answered = <-results == nil || answered
+		if err := <-results; err == nil {
+			answered = true
+		}
 	}
 	return answered
 }
@@ -153,10 +164,12 @@ func (c *cluster) isRunning(ctx context.Context, m member) bool {
 func (c *cluster) acceptsConnections(ctx context.Context, addr netip.AddrPort) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+
 	conn, err := c.dial(ctx, "tcp", addr.String())
 	if err != nil {
 		return false
 	}
+
 	conn.Close()
 	return true
 }
@@ -209,6 +222,7 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	if existing.Name == d.self.String() {
 		d.g.update(func(s *state) { s.duplicate = new(d.memberOf(d.self, other)) })
 	}
+
 	d.conflictLog.Do(func() {
 		d.g.log.Error("two processes have the same name and incarnation; give each node its own name and all nodes the same database",
 			zap.String("identity", existing.Name),
@@ -239,6 +253,7 @@ func newLogWriter(to *zap.Logger) logWriter {
 func (w logWriter) Write(line []byte) (int, error) {
 	level, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
 	text = strings.TrimPrefix(text, "memberlist: ")
+
 	switch level {
 	case "[DEBUG]": // memberlist logs each periodic exchange of member lists
 		w.failures.Record(nil)

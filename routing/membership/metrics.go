@@ -31,7 +31,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}),
 		highestEpoch: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_topology_epoch_heard",
-			Help: "Highest topology epoch that any node has reported. If it stays above likewise_routing_topology_epoch, this node cannot read the topology.",
+			Help: "Highest topology epoch that any node has reported. " +
+				"If it stays above likewise_routing_topology_epoch, this node cannot read the topology.",
 		}),
 		nameConflicts: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_name_conflicts",
@@ -47,7 +48,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}),
 		identityConflicts: factory.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_routing_identity_conflicts_total",
-			Help: "Gossip messages that report a known name and incarnation at a second address. The two processes got their incarnations from different databases.",
+			Help: "Gossip messages that report a known name and incarnation at a second address. " +
+				"The two processes got their incarnations from different databases.",
 		}),
 		readFailures: newReadFailures(r),
 	}
@@ -56,7 +58,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 func newReadFailures(r prometheus.Registerer) prometheus.Counter {
 	return promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "likewise_routing_topology_read_failures_total",
-		Help: "Reads of the topology that failed, or returned an older epoch than another node uses. Many failures mean that the database is unreachable.",
+		Help: "Reads of the topology that failed, or returned an older epoch than another node uses. " +
+			"Many failures mean that the database is unreachable.",
 	})
 }
 
@@ -68,9 +71,11 @@ func (m *metrics) observe(s *snapshot) {
 	for nodeState, count := range counts {
 		m.nodes.WithLabelValues(nodeState.String()).Set(float64(count))
 	}
+
 	m.epoch.Set(float64(s.topology.Epoch))
 	m.highestEpoch.Set(float64(s.highestEpoch))
 	m.nameConflicts.Set(float64(s.nameConflicts()))
+
 	_, disagree := s.topologyVote()
 	m.topologyConflicts.Set(float64(len(disagree)))
 }

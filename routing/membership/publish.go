@@ -28,6 +28,7 @@ type snapshot struct {
 func (g *Gossip) update(change func(*state)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	old := g.latest.Load()
 	next := &snapshot{state: old.state, routes: old.routes, replaced: make(chan struct{})}
 	next.others = maps.Clone(old.others)
@@ -38,8 +39,10 @@ func (g *Gossip) update(change func(*state)) {
 	if nodes := next.nodes(); !slices.Equal(nodes, old.routes.Nodes()) || next.topology.Hash() != old.topology.Hash() {
 		next.routes = routing.NewMap(next.topology, nodes)
 	}
+
 	g.metrics.observe(next)
 	g.logNewConflicts(old, next)
+
 	g.latest.Store(next)
 	close(old.replaced)
 }
@@ -51,6 +54,7 @@ func (g *Gossip) await(ctx context.Context, ok func(*snapshot) bool) (*snapshot,
 		if ok(s) {
 			return s, nil
 		}
+
 		select {
 		case <-s.replaced:
 		case <-ctx.Done():
@@ -66,6 +70,7 @@ func (g *Gossip) logNewConflicts(old, next *snapshot) {
 			zap.Uint64("other_incarnation", owner.incarnation),
 			zap.String("peer", owner.PeerAddr))
 	}
+
 	_, known := old.topologyVote()
 	_, disagree := next.topologyVote()
 	for _, m := range disagree {
@@ -104,5 +109,9 @@ func (g *Gossip) sendEntry(c *cluster, e entry) {
 		// timeout error is harmless: memberlist still sends the queued broadcast.
 		_ = c.setMetadata(e.encode(), time.Nanosecond)
 	}
-	g.update(func(s *state) { s.sent, s.sendErr = e, err })
+
+	g.update(func(s *state) {
+		s.sent = e
+		s.sendErr = err
+	})
 }

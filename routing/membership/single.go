@@ -44,6 +44,7 @@ func NewSingle(cfg SingleConfig) (*Single, error) {
 	if err := validateTopologySource(cfg.Topology, cfg.Initial); err != nil {
 		return nil, fmt.Errorf("single node configuration: %w", err)
 	}
+
 	s := &Single{
 		self:   cfg.Self,
 		reader: newTopologyReader(cfg.Topology, cmp.Or(cfg.Log, zap.NewNop()), newReadFailures(cfg.Registerer)),

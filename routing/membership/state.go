@@ -78,6 +78,7 @@ func (s *state) liveOthers() []member {
 func (s *state) owners() []member {
 	members := slices.AppendSeq([]member{s.self}, maps.Values(s.others))
 	members = slices.DeleteFunc(members, func(m member) bool { return !m.hasEntry() })
+
 	slices.SortFunc(members, func(a, b member) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), trueFirst(a.alive(), b.alive()), cmp.Compare(b.incarnation, a.incarnation))
 	})
@@ -97,7 +98,8 @@ func (s *state) nodes() []routing.Node {
 // database can lower the epoch.
 func (s *state) setTopology(t routing.Topology) {
 	s.topology = t
-	s.self.TopologyEpoch, s.self.TopologyHash = t.Epoch, t.Hash()
+	s.self.TopologyEpoch = t.Epoch
+	s.self.TopologyHash = t.Hash()
 	s.highestEpoch = max(s.highestEpoch, t.Epoch)
 }
 
@@ -114,6 +116,7 @@ func (s *state) expireEpoch(beforeRead int64) {
 	if s.highestEpoch != beforeRead {
 		return
 	}
+
 	s.highestEpoch = s.topology.Epoch
 	for _, m := range s.owners() {
 		if m.alive() {
@@ -127,7 +130,8 @@ func (s *state) expireEpoch(beforeRead int64) {
 func (s *state) nameConflicts() (conflicts int) {
 	processes := map[string]int{s.self.name: 1}
 	for _, m := range s.liveOthers() {
-		if processes[m.name]++; processes[m.name] == 2 {
+		processes[m.name]++
+		if processes[m.name] == 2 {
 			conflicts++
 		}
 	}
@@ -157,6 +161,7 @@ func (s *state) topologyVote() (agree, disagree []member) {
 			disagree = append(disagree, m)
 		}
 	}
+
 	slices.SortStableFunc(disagree, func(a, b member) int { return trueFirst(a.Admitted, b.Admitted) })
 	return agree, disagree
 }

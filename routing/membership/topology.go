@@ -35,7 +35,9 @@ var (
 func (g *Gossip) followTopology(ctx context.Context) {
 	reader := newTopologyReader(g.cfg.Topology, g.log, g.metrics.readFailures)
 	retry := backoff.NewExponentialBackOff()
-	retry.InitialInterval, retry.MaxInterval = minRetryDelay, maxRetryDelay
+	retry.InitialInterval = minRetryDelay
+	retry.MaxInterval = maxRetryDelay
+
 	for {
 		idle, cancel := context.WithTimeout(ctx, jitter(pollInterval))
 		_, _ = g.await(idle, (*snapshot).behind) // a timeout means that the next poll is due
@@ -43,6 +45,7 @@ func (g *Gossip) followTopology(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		retry.Reset()
 		g.pollTopology(ctx, reader)
 		for g.latest.Load().behind() && sleep(ctx, retry.NextBackOff()) {
@@ -60,6 +63,7 @@ func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 			s.setTopology(t)
 			s.expireEpoch(before.highestEpoch)
 		})
+
 		if g.latest.Load().behind() {
 			return errEpochTooLow
 		}
@@ -85,16 +89,19 @@ func newTopologyReader(read func(context.Context) (routing.Topology, error), log
 func (r *topologyReader) poll(ctx context.Context, current routing.Topology, adopt func(routing.Topology) error) {
 	readCtx, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
 	defer cancel()
+
 	t, err := r.read(readCtx)
 	if ctx.Err() != nil {
 		return // the node is stopping
 	}
+
 	if err == nil {
 		err = adopt(t)
 		if t.Hash() != current.Hash() {
 			r.log.Info("topology changed", zap.Int64("epoch", t.Epoch))
 		}
 	}
+
 	if err != nil {
 		r.failures.Inc()
 	}
