@@ -96,12 +96,14 @@ func (r *Reader) List(ctx context.Context, req Request) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
+
 	select {
 	case r.inFlight <- struct{}{}:
 		defer func() { <-r.inFlight }()
 	case <-ctx.Done():
 		return Page{}, ctx.Err()
 	}
+
 	var page Page
 	err = r.db.Snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) (err error) {
 		page, err = (&snapshot{tx: tx, cursor: c}).page(ctx, req)
@@ -127,6 +129,7 @@ func (s *snapshot) page(ctx context.Context, req Request) (Page, error) {
 	if err := s.open(ctx); err != nil {
 		return Page{}, err
 	}
+
 	switch {
 	case req.Cursor == "":
 		if err := s.seek(ctx, req); err != nil {
@@ -142,12 +145,17 @@ func (s *snapshot) page(ctx context.Context, req Request) (Page, error) {
 	if err := s.check(); err != nil {
 		return Page{}, err
 	}
+
 	changes, err := s.readChanges(ctx, s.nextRanges(int64(req.PageSize)))
 	if err != nil {
 		return Page{}, err
 	}
+
 	asOf, more := s.progress()
-	c.origin, c.asOf, c.snapshot = s.origin, asOf, s.now
+	c.origin = s.origin
+	c.asOf = asOf
+	c.snapshot = s.now
+
 	return Page{Changes: changes, Cursor: c.encode(), More: more, AsOf: asOf}, nil
 }
 
@@ -165,10 +173,12 @@ func (s *snapshot) nextRanges(size int64) (ranges []logRange) {
 			ranges = append(ranges, logRange{s.cursor.first + storage.Slot(i), p.next, head})
 		}
 	}
+
 	slices.SortStableFunc(ranges, func(a, b logRange) int { return cmp.Compare(a.end-a.first, b.end-b.first) })
 	for i, r := range ranges {
 		share := min(r.end-r.first, size/int64(len(ranges)-i))
-		ranges[i].end, size = r.first+share, size-share
+		ranges[i].end = r.first + share
+		size -= share
 	}
 	return ranges
 }
@@ -178,11 +188,13 @@ func (s *snapshot) readChanges(ctx context.Context, ranges []logRange) ([]Change
 	if len(ranges) == 0 {
 		return nil, nil
 	}
+
 	var want int64
 	for _, r := range ranges {
 		want += r.end - r.first
 	}
 	changes := make([]Change, 0, want)
+
 	var slot, offset int64
 	var attempt pgtype.UUID
 	var c Change
@@ -193,9 +205,12 @@ func (s *snapshot) readChanges(ctx context.Context, ranges []logRange) ([]Change
 	).Query(sqldb.ForEach([]any{&slot, &offset, &attempt, &c.Video, &c.User, &c.Previous, &c.Reaction, &c.Version, &c.Time, &c.Cause}, func() {
 		c.ID = fmt.Sprintf("%d-%d-%08x", slot, offset, attemptPrefix(attempt))
 		changes = append(changes, c)
+
 		i := slot - int64(s.cursor.first)
-		s.cursor.positions[i], s.logs[i].ChangedAt.Time = position{offset + 1, attemptPrefix(attempt)}, c.Time
+		s.cursor.positions[i] = position{offset + 1, attemptPrefix(attempt)}
+		s.logs[i].ChangedAt.Time = c.Time
 	}))
+
 	if err := s.tx.Flush(ctx); err != nil {
 		return nil, err
 	}
@@ -214,6 +229,7 @@ func (s *snapshot) progress() (asOf time.Time, more bool) {
 			times = append(times, s.logs[i].ChangedAt.Time)
 		}
 	}
+
 	asOf = slices.MinFunc(times, time.Time.Compare).Add(-s.tx.DB.ClockOffset)
 	if previous := s.cursor.asOf; previous.After(asOf) && previous.Before(s.now) {
 		asOf = previous // the previous page's as-of also holds for this page

@@ -44,6 +44,7 @@ func (c *cursor) encode() string {
 	for _, p := range c.positions {
 		b = binary.BigEndian.AppendUint32(binary.AppendUvarint(b, uint64(p.next)), p.attempt)
 	}
+
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
 
@@ -52,17 +53,21 @@ func decodeCursor(text string) (*cursor, error) {
 	if len(text) > maxCursorLength {
 		return nil, storage.ErrInvalidCursor
 	}
+
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) < 3 || int(b[1])+int(b[2]) >= storage.Slots {
 		return nil, storage.ErrInvalidCursor
 	}
+
 	c := &cursor{first: storage.Slot(b[1]), positions: make([]position, int(b[2])+1)}
 	b = b[3:]
+
 	number := func(limit uint64) int64 {
 		n, size := binary.Uvarint(b)
 		b = b[max(size, 0):]
 		return int64(min(n, limit)) //nolint:gosec // no limit exceeds MaxInt64
 	}
+
 	for _, t := range []*time.Time{&c.origin, &c.asOf, &c.snapshot} {
 		*t = time.UnixMicro(number(maxMicros))
 	}
@@ -71,8 +76,10 @@ func decodeCursor(text string) (*cursor, error) {
 		if next < 1 || len(b) < 4 {
 			return nil, storage.ErrInvalidCursor
 		}
-		c.positions[i], b = position{next, binary.BigEndian.Uint32(b)}, b[4:]
+		c.positions[i] = position{next, binary.BigEndian.Uint32(b)}
+		b = b[4:]
 	}
+
 	if c.encode() != text { // a wrong format or checksum, a number above its limit, or extra bytes
 		return nil, storage.ErrInvalidCursor
 	}

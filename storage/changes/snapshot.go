@@ -48,22 +48,28 @@ func missingRows(table string) error {
 func (s *snapshot) open(ctx context.Context) error {
 	var found int
 	s.tx.Queue("changes_read_origin").Query(sqldb.ScanInto(&found, &s.origin, &s.now))
-	err := s.readLogs(ctx)
-	if err == nil && found == 0 {
+	if err := s.readLogs(ctx); err != nil {
+		return err
+	}
+
+	if found == 0 {
 		return missingRows("topology")
 	}
-	return err
+	return nil
 }
 
 // readLogs reads s.logs for the cursor's current positions.
 func (s *snapshot) readLogs(ctx context.Context) error {
 	c := s.cursor
+	slots := storage.AllSlots()[c.first:][:len(c.positions)]
+	lastRead := sqldb.Column(c.positions, func(p position) int64 { return p.next - 1 })
+
 	s.logs = s.logs[:0]
-	s.tx.Queue("changes_read_logs", storage.AllSlots()[c.first:][:len(c.positions)], sqldb.Column(c.positions, func(p position) int64 { return p.next - 1 })).
-		Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))
+	s.tx.Queue("changes_read_logs", slots, lastRead).Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))
 	if err := s.tx.Flush(ctx); err != nil {
 		return err
 	}
+
 	if len(s.logs) != len(c.positions) {
 		return missingRows("slots")
 	}
@@ -83,6 +89,7 @@ func (s *snapshot) check() (err error) {
 		if p.attempt == 0 {
 			p.attempt = attemptPrefix(log.Attempt)
 		}
+
 		switch {
 		case p.next > log.Head, guard.CursorAttempt && log.Attempt.Valid && p.attempt != attemptPrefix(log.Attempt):
 			return &storage.CursorRewoundError{AsOf: s.cursor.asOf}
@@ -111,6 +118,7 @@ func (s *snapshot) completeFrom() (from time.Time) {
 func (s *snapshot) seek(ctx context.Context, req Request) error {
 	offsets := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Start })
 	heads := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Head })
+
 	switch req.Start {
 	case Oldest:
 	case Now:
@@ -123,6 +131,7 @@ func (s *snapshot) seek(ctx context.Context, req Request) error {
 			return err
 		}
 	}
+
 	for i, offset := range offsets {
 		s.cursor.positions[i].next = offset
 	}
@@ -145,9 +154,11 @@ func (s *snapshot) bisect(ctx context.Context, low, high []int64, cutoff time.Ti
 		if !searching {
 			return nil
 		}
+
 		if err := s.readLogs(ctx); err != nil {
 			return err
 		}
+
 		for i, p := range positions {
 			if s.logs[i].ChangedAt.Time.Before(cutoff) {
 				low[i] = p.next

@@ -43,10 +43,11 @@ func indexOfName(header []string, names ...string) int {
 
 // locate returns the position of each column in the file's first line, or -1 for an absent column.
 func (f Format) locate(first []string, columns []column) ([]int, error) {
-	names, positions := make([]string, len(columns)), make([]int, len(columns))
+	names := make([]string, len(columns))
 	for i, c := range columns {
 		names[i] = c.names[0]
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Columns)) {
 		if !slices.Contains(names, name) {
 			return nil, fmt.Errorf("%w: --columns: want the fields %s, have %q", ErrFormat, strings.Join(names, ", "), name)
@@ -55,6 +56,8 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 	if names[0] == "user_id" && f.Columns["user_id"] == "" && indexOfName(first, "user_id") < 0 && indexOfName(first, "likes") >= 0 {
 		return nil, f.columnError(first, "no column for user_id: add --totals for a file of counts")
 	}
+
+	positions := make([]int, len(columns))
 	for i, c := range columns {
 		source, given := f.Columns[names[i]]
 		switch position, err := strconv.Atoi(source); {
@@ -67,6 +70,7 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 		default:
 			positions[i] = indexOfName(first, source)
 		}
+
 		if positions[i] < 0 && (!c.optional || source != "") {
 			return nil, f.columnError(first, "no column for %[1]s: choose one with --columns %[1]s=NAME or %[1]s=POSITION", names[i])
 		}
@@ -74,15 +78,18 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 			return nil, f.columnError(first, "%s and %s have the same column: correct --columns", names[other], names[i])
 		}
 	}
+
 	switch i := slices.Index(names, "reaction"); {
 	case i >= 0 && positions[i] < 0:
 		return positions, f.checkOnlyLikes(first, positions)
 	case i >= 0 && len(f.Like) == 0 && positions[i] == indexOfName(first, "rating", "stars"):
 		return nil, f.columnError(first, "1 may be the worst rating: name the likes, as in --like 4,5")
 	}
+
 	if i := slices.Index(names, "dislikes"); i >= 0 && positions[i] < 0 {
 		return positions, f.checkNoDislikes(first)
 	}
+
 	return positions, nil
 }
 
@@ -101,12 +108,15 @@ func (f Format) checkOnlyLikes(first []string, positions []int) error {
 	if len(f.Like)+len(f.Dislike)+len(f.None) > 0 {
 		return f.columnError(first, "--like, --dislike and --none need a column: choose it with --columns reaction=NAME")
 	}
+
 	_, confirmed := f.Columns["reaction"]
 	idOrTime := regexp.MustCompile(`(?i:^id|[_ ]id|[_ ]at)$|[a-z](Id|ID|At)$`)
 	meaningful := regexp.MustCompile(`(?i)reaction|type|kind|dislik|unlik|down|delet|remov`) // such as VoteTypeId or deleted_at
+
 	for i, name := range first {
 		if !confirmed && !slices.Contains(positions, i) && (!idOrTime.MatchString(name) || meaningful.MatchString(name)) {
-			return f.columnError(first, "column %d may hold the reactions: add --columns reaction=%[1]d, or --columns reaction= if each line is a like", i+1)
+			return f.columnError(first,
+				"column %d may hold the reactions: add --columns reaction=%[1]d, or --columns reaction= if each line is a like", i+1)
 		}
 	}
 	return nil
@@ -117,12 +127,14 @@ func (f Format) isHeader(first []string, columns []column) (bool, error) {
 	if f.FirstLine != "" {
 		return f.FirstLine == "header", nil
 	}
+
 	for _, c := range columns {
 		source := f.Columns[c.names[0]]
 		if _, err := strconv.Atoi(source); (err != nil && source != "") || indexOfName(first, c.names...) >= 0 {
 			return true, nil
 		}
 	}
+
 	if slices.ContainsFunc(first, regexp.MustCompile(`^-?\d`).MatchString) {
 		return false, nil
 	}

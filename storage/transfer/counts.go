@@ -28,6 +28,7 @@ type videoCounts struct {
 func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
 	w := newLineWriter(file, format, "video_id", "likes", "dislikes")
 	nextPage := func(after videoCounts) ([]videoCounts, error) { return listCounts(ctx, store, after.Video) }
+
 	err := sqlstore.WalkPages(nextPage, func(c videoCounts) error {
 		if c.State == storage.VideoDeleted {
 			return nil
@@ -35,12 +36,14 @@ func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, fo
 		progress()
 		return w.write(c, string(c.Video), strconv.FormatInt(c.Likes, 10), strconv.FormatInt(c.Dislikes, 10))
 	})
+
 	return cmp.Or(err, w.out.Flush())
 }
 
 // listCounts returns the counts of the videos that follow a video. Only the last page is empty.
 func listCounts(ctx context.Context, store *sqlstore.Store, after storage.VideoID) ([]videoCounts, error) {
 	page, err := sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
+
 	// The statement's limit may cut off shards of the last video, so the next page reads that video again.
 	// The first video is always complete: a video has at most 256 shards.
 	if len(page) > 1 {

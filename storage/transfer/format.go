@@ -51,6 +51,7 @@ func (f Format) Validate() error {
 	if strings.ContainsAny(f.Delimiter, "\"\r\n\uFFFD") {
 		return errors.New("--delimiter: want UTF-8 without quotes and line ends")
 	}
+
 	for meaning, values := range map[storage.Reaction][]string{storage.Dislike: f.Dislike, storage.None: f.None} {
 		for _, value := range values {
 			if first, _ := f.reaction(value); first != meaning {
@@ -66,6 +67,7 @@ func (f Format) Validate() error {
 func (f Format) check(file io.ReaderAt) error {
 	latest := time.Now().Add(time.Hour) // the database's clock decides later
 	var first error
+
 	for l, err := range f.lines(file, reactionColumns()) {
 		if err != nil {
 			return err
@@ -73,17 +75,21 @@ func (f Format) check(file io.ReaderAt) error {
 		if _, isState := l.toState(); isState {
 			return nil
 		}
+
 		_, invalid := f.toSet(l.fields, latest)
 		if _, known := f.reaction(l.fields[2]); !known && invalid == nil && len(f.Like) > 0 {
 			invalid = fmt.Errorf("reaction: want a value of --like or --dislike, have %.20q", l.fields[2])
 		}
-		if invalid = cmp.Or(l.problem, invalid); invalid == nil {
+		invalid = cmp.Or(l.problem, invalid)
+		if invalid == nil {
 			return nil
 		}
+
 		if first == nil {
 			first = fmt.Errorf("no line is valid; line %d: %w", l.number, invalid)
 		}
 	}
+
 	return fmt.Errorf("%w: %w", ErrFormat, cmp.Or(first, errors.New("it has only a header")))
 }
 
@@ -100,6 +106,7 @@ func ExportAll(ctx context.Context, store *sqlstore.Store, file io.Writer, forma
 	if err == nil {
 		err = w.writeStates(ctx, store)
 	}
+
 	return cmp.Or(err, w.out.Flush())
 }
 
@@ -127,6 +134,7 @@ func (w lineWriter) write(object any, values ...string) error {
 	if !slices.ContainsFunc(values, isNull) {
 		return w.table.Write(values)
 	}
+
 	for i, value := range values {
 		values[i] = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
 	}

@@ -110,6 +110,7 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err != nil {
 		return Summary{}, err
 	}
+
 	r := im.newRun()
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
@@ -118,23 +119,30 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 		return Summary{}, err
 	}
 	r.chooseGroups(ctx)
+
 	var chunk []Write
 	readAhead := func() (err error) {
 		chunk, err = r.readChunk(next)
 		return err
 	}
-	for err = readAhead(); err == nil && len(chunk) > 0; {
+	if err := readAhead(); err != nil {
+		return r.Summary, err
+	}
+
+	for len(chunk) > 0 {
 		last := slices.MaxFunc(chunk, func(a, b Write) int { return a.Line - b.Line }).Line
 		position, _ := file.Seek(0, io.SeekCurrent) // cannot fail
-		if err = r.writeChunk(ctx, chunk, readAhead); err == nil {
-			err = r.saveProgress(ctx, last)
-			r.Progress(position, file.Size())
+
+		if err := r.writeChunk(ctx, chunk, readAhead); err != nil {
+			return r.Summary, err
 		}
+		if err := r.saveProgress(ctx, last); err != nil {
+			return r.Summary, err
+		}
+		r.Progress(position, file.Size())
 	}
-	if err == nil {
-		err = r.importStates(ctx)
-	}
-	if err != nil {
+
+	if err := r.importStates(ctx); err != nil {
 		return r.Summary, err
 	}
 	return r.Summary, r.saveProgress(ctx, 0)
@@ -159,10 +167,12 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if state, isState := l.toState(); isState {
 			r.states = append(r.states, state) // also before lastLine: an import stores the states last
 			continue
 		}
+
 		switch set, invalid := r.toSet(l); {
 		case invalid != nil:
 			r.reject(l.number, invalid)
@@ -175,6 +185,7 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 			chunk = append(chunk, Write{Line: l.number, Set: set})
 		}
 	}
+
 	slices.SortFunc(chunk, func(a, b Write) int {
 		if order := r.compareWrites(&a.Set, &b.Set); order != 0 {
 			return order
@@ -197,20 +208,28 @@ func (r *run) toSet(l line) (storage.Set, error) {
 // writeChunk stores imported reactions, and runs readAhead concurrently with their commits.
 func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() error) error {
 	erased, err := r.erasedAmong(ctx, chunk)
-	if err == nil && r.maybeStored > 0 {
-		r.maybeStored -= len(chunk)
-		err = r.restartErasures(ctx, chunk, erased)
-	}
 	if err != nil {
 		return err
 	}
+
+	if r.maybeStored > 0 {
+		r.maybeStored -= len(chunk)
+		if err := r.restartErasures(ctx, chunk, erased); err != nil {
+			return err
+		}
+	}
+
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
-	chunk = slices.CompactFunc(kept, func(a, b Write) bool { return r.compareWrites(&a.Set, &b.Set) == 0 }) // keeps the newest line of each reaction
+
+	// Keep only the newest line of each reaction, which is sorted first.
+	chunk = slices.CompactFunc(kept, func(a, b Write) bool { return r.compareWrites(&a.Set, &b.Set) == 0 })
 	r.Unchanged += len(kept) - len(chunk)
+
 	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
 		return err
 	}
+
 	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
 		return err
 	}
@@ -218,17 +237,23 @@ func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() er
 }
 
 // restartErasures erases users again whose imported reactions may have been stored after their erasure.
-func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(Write) bool) (err error) {
+func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(Write) bool) error {
 	if r.DryRun {
 		return nil
 	}
+
 	restarted := map[storage.UserID]bool{}
 	for _, w := range stored {
-		if user := w.Set.User; erased(w) && !restarted[user] && err == nil {
-			restarted[user], err = true, erasure.Restart(ctx, r.Store, user)
+		if !erased(w) || restarted[w.Set.User] {
+			continue
 		}
+
+		if err := erasure.Restart(ctx, r.Store, w.Set.User); err != nil {
+			return err
+		}
+		restarted[w.Set.User] = true
 	}
-	return err
+	return nil
 }
 
 // chooseGroups divides the slots into groups. On CockroachDB a transaction writes one slot, and the slots of
@@ -242,6 +267,7 @@ func (r *run) chooseGroups(ctx context.Context) {
 		}
 		return
 	}
+
 	r.batchSlots = 1
 	r.Store.LoadPlacement(ctx)
 	if _, placement := r.Store.SQL.ForSlots(0); placement != nil {
@@ -270,9 +296,11 @@ func (r *run) commitAll(ctx context.Context, chunk []Write, readAhead func() err
 	for _, group := range splitBy(chunk, func(slot storage.Slot) storage.Slot { return r.groupOf[slot] }) {
 		groups.Go(func() error { return r.commitGroup(writing, group) })
 	}
+
 	if err := groups.Wait(); err != nil {
 		return err
 	}
+
 	for _, w := range chunk {
 		r.count(w)
 	}
@@ -290,11 +318,13 @@ func (r *run) count(w Write) {
 		r.reject(w.Line, errDeleted)
 		return
 	}
+
 	if w.Previous != w.Stored {
 		r.Changed++
 	} else {
 		r.Unchanged++
 	}
+
 	if w.Lost() {
 		r.Lost++
 	}
@@ -318,7 +348,8 @@ func (r *run) commitGroup(ctx context.Context, group []Write) error {
 func splitBy(writes []Write, key func(storage.Slot) storage.Slot) (parts [][]Write) {
 	for len(writes) > 0 {
 		n := sort.Search(len(writes), func(i int) bool { return key(writes[i].Set.Slot) > key(writes[0].Set.Slot) })
-		parts, writes = append(parts, writes[:n]), writes[n:]
+		parts = append(parts, writes[:n])
+		writes = writes[n:]
 	}
 	return parts
 }
@@ -330,6 +361,7 @@ func (r *run) erasedAmong(ctx context.Context, chunk []Write) (func(Write) bool,
 	for i, w := range chunk {
 		users[i] = w.Set.User
 	}
+
 	cutoffs, err := erasure.Cutoffs(ctx, r.Store, users)
 	return func(w Write) bool { return w.Set.ImportedTime.Before(cutoffs[w.Set.User]) }, err
 }
@@ -340,15 +372,21 @@ func (r *run) commit(ctx context.Context, batch []Write) error {
 	if err := r.limiter.WaitN(ctx, len(batch)); err != nil {
 		return err
 	}
+
 	_, err := backoff.Retry(ctx, func() (_ struct{}, err error) {
 		failed := 0 // the failed writes move to the front of the batch
 		for i, reply := range r.Store.SetAll(ctx, sqldb.Column(batch, func(w Write) storage.Set { return w.Set })...) {
-			batch[i].Previous, batch[i].Stored = reply.Result.Previous, reply.Result.Reaction
-			if _, batch[i].refused = errors.AsType[*storage.VideoStateError](reply.Err); reply.Err != nil && !batch[i].refused {
+			batch[i].Previous = reply.Result.Previous
+			batch[i].Stored = reply.Result.Reaction
+			_, batch[i].refused = errors.AsType[*storage.VideoStateError](reply.Err)
+
+			if reply.Err != nil && !batch[i].refused {
 				batch[failed], batch[i] = batch[i], batch[failed]
-				failed, err = failed+1, reply.Err
+				failed++
+				err = reply.Err
 			}
 		}
+
 		batch = batch[:failed]
 		return struct{}{}, err
 	}, backoff.WithMaxElapsedTime(time.Minute))

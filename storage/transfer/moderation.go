@@ -29,6 +29,7 @@ func OpenBackup(name string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := &Backup{file}
 	if err := cmp.Or(b.endLastLine(), syncDirectory(filepath.Dir(name))); err != nil {
 		file.Close()
@@ -47,14 +48,18 @@ func (b *Backup) endLastLine() error {
 	if err != nil || size == 0 {
 		return err
 	}
+
 	const lineStart = `{"created_at":`
-	start, end := make([]byte, min(size, int64(len(lineStart)))), []byte{0}
+	start := make([]byte, min(size, int64(len(lineStart))))
 	if _, err := b.file.ReadAt(start, 0); err != nil {
 		return err
 	}
-	if start, _, _ = bytes.Cut(start, []byte("\n")); !bytes.HasPrefix([]byte(lineStart), start) {
+	start, _, _ = bytes.Cut(start, []byte("\n"))
+	if !bytes.HasPrefix([]byte(lineStart), start) {
 		return fmt.Errorf("%s holds other data: name a new file", b.file.Name())
 	}
+
+	end := []byte{0}
 	if _, err := b.file.ReadAt(end, size-1); err != nil || end[0] == '\n' {
 		return err
 	}
@@ -69,6 +74,7 @@ func syncDirectory(name string) error {
 		return err
 	}
 	defer directory.Close()
+
 	return directory.Sync()
 }
 
@@ -76,13 +82,18 @@ func syncDirectory(name string) error {
 func (b *Backup) save(reactions []sqlstore.ListEntry) error {
 	var lines bytes.Buffer
 	err := Export(&lines, "jsonl", func(sqlstore.ListEntry) (page []sqlstore.ListEntry, _ error) {
-		page, reactions = reactions, nil
+		page = reactions
+		reactions = nil
 		return page, nil
 	}, func() {})
-	if err == nil {
-		_, err = lines.WriteTo(b.file)
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, b.file.Sync())
+
+	if _, err := lines.WriteTo(b.file); err != nil {
+		return err
+	}
+	return b.file.Sync()
 }
 
 // Clear removes a user's reactions without erasing the user. Each reaction is on disk in backup before Clear
@@ -110,6 +121,7 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 		if err := m.checkErasures(ctx, chunk); err != nil {
 			return nil, err
 		}
+
 		for i, reply := range m.Store.SetAll(ctx, sqldb.Column(chunk, m.copyOf)...) {
 			if _, deleted := errors.AsType[*storage.VideoStateError](reply.Err); deleted {
 				continue
@@ -117,6 +129,7 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 			if reply.Err != nil {
 				return nil, reply.Err
 			}
+
 			if reply.Result.Changed {
 				copied++
 			}
@@ -124,6 +137,7 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 				selected = append(selected, chunk[i])
 			}
 		}
+
 		return selected, m.checkErasures(ctx, chunk) // an erasure may have begun during the writes
 	})
 	return copied, undone, err
@@ -143,6 +157,7 @@ func (m Merge) checkErasures(ctx context.Context, chunk []sqlstore.ListEntry) er
 	if err != nil {
 		return err
 	}
+
 	if _, erased := cutoffs[m.To]; erased {
 		return cmp.Or(erasure.Restart(ctx, m.Store, m.To), fmt.Errorf("the new account was erased, and %w", ErrErased))
 	}

@@ -33,9 +33,12 @@ func (n newestLines) add(number int, set storage.Set) {
 	if !needed && len(n) == 0 {
 		return
 	}
-	key, at := hashKey(set), set.ImportedTime.UnixMicro()
+
+	key := hashKey(set)
+	at := set.ImportedTime.UnixMicro()
 	if newest, found := n[key]; found && at > newest.unixMicro || !found && needed {
-		newest.number, newest.unixMicro = number, at
+		newest.number = number
+		newest.unixMicro = at
 		n[key] = newest
 	}
 }
@@ -45,6 +48,7 @@ func (n newestLines) supersede(number int, set storage.Set) bool {
 	if len(n) == 0 || !guard.NewestLine {
 		return false
 	}
+
 	newest, found := n[hashKey(set)]
 	at := set.ImportedTime.UnixMicro()
 	return found && (at < newest.unixMicro || at == newest.unixMicro && number > newest.number)

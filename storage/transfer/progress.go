@@ -35,6 +35,7 @@ func (im Importer) identify(file io.Reader) (string, error) {
 	if err := json.NewEncoder(hash).Encode([]any{im.Format, im.Overwrite}); err != nil {
 		return "", err
 	}
+
 	_, err := io.Copy(hash, file)
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
@@ -45,14 +46,18 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 		return err
 	}
 	r.identity = r.Store.Identity()
+
 	var finished bool
 	err = r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
-		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&r.started, &r.lastLine, &finished, &r.now) })
+		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error {
+			return row.Scan(&r.started, &r.lastLine, &finished, &r.now)
+		})
 		if r.DryRun {
 			return cmp.Or(tx.Flush(ctx), errRollBack)
 		}
 		return nil
 	})
+
 	switch {
 	case err != nil && !errors.Is(err, errRollBack):
 		return err
@@ -63,6 +68,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 	case r.started.Before(r.now) || r.Again:
 		r.maybeStored = chunkLines
 	}
+
 	if !guard.ImportStart {
 		r.started = r.now
 	}
@@ -75,6 +81,7 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 	if r.DryRun {
 		return nil
 	}
+
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := r.checkIdentity(ctx, tx); err != nil {
 			return err
@@ -86,8 +93,11 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 
 // checkIdentity fails if the database may have lost writes since the import began.
 func (r *run) checkIdentity(ctx context.Context, tx *sqldb.Tx) error {
-	if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
-		return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
+	if err := tx.Flush(ctx); err != nil {
+		return err
+	}
+	if tx.Identity() != r.identity {
+		return errors.New("the database was restarted or restored, and may have lost lines")
 	}
 	return nil
 }

@@ -41,13 +41,20 @@ type record struct {
 func (f Format) lines(file io.ReaderAt, columns []column) iter.Seq2[line, error] {
 	return func(yield func(line, error) bool) {
 		next, err := f.newReader(io.NewSectionReader(file, 0, math.MaxInt64), columns)
-		for err == nil {
-			var l line
-			if l, err = next(); errors.Is(err, io.EOF) || err == nil && !yield(l, nil) {
+		if err != nil {
+			yield(line{}, err)
+			return
+		}
+
+		for {
+			l, err := next()
+			if errors.Is(err, io.EOF) {
+				return
+			}
+			if !yield(l, err) || err != nil {
 				return
 			}
 		}
-		yield(line{}, err)
 	}
 }
 
@@ -58,17 +65,21 @@ func (f Format) newReader(file io.Reader, columns []column) (func() (line, error
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+
 	start := strings.TrimLeft(string(peeked), " \r\n")
 	if cause := unreadable(start); cause != "" {
 		return nil, fmt.Errorf("%w: %s", ErrFormat, cause)
 	}
 	if !strings.Contains(start, "\n") { // Excel for Mac ends lines with a carriage return alone
-		in, start = bufio.NewReader(returnsAsNewlines{in}), strings.ReplaceAll(start, "\r", "\n")
+		in = bufio.NewReader(returnsAsNewlines{in})
+		start = strings.ReplaceAll(start, "\r", "\n")
 	}
+
 	first, _, _ := strings.Cut(start, "\n")
 	if regexp.MustCompile(`^\{\s*("|$)`).MatchString(first) { // a GUID also starts with a brace
 		return f.jsonReader(in, start, columns)
 	}
+
 	f.Delimiter = cmp.Or(strings.ReplaceAll(f.Delimiter, `\t`, "\t"), detectDelimiter(first))
 	if f.Quoting == "backslash" || f.Quoting == "none" || utf8.RuneCountInString(f.Delimiter) > 1 {
 		return f.tableReader(f.unquotedRecords(in), columns)
@@ -117,16 +128,20 @@ func (f Format) csvRecords(file io.Reader, first string) func() (record, error) 
 	var unread bytes.Buffer // package csv does not tell whether a value was quoted
 	in := csv.NewReader(io.TeeReader(file, &unread))
 	in.Comma, _ = utf8.DecodeRuneInString(f.Delimiter)
-	in.FieldsPerRecord, in.ReuseRecord = -1, true
+	in.FieldsPerRecord = -1
+	in.ReuseRecord = true
 	// An id may start with a space. The spaces are padding only if the first line has one after every delimiter.
 	in.TrimLeadingSpace = f.Delimiter != "\t" && strings.Contains(first, f.Delimiter) &&
 		strings.Count(first, f.Delimiter) == strings.Count(first, f.Delimiter+" ")
+
 	return func() (r record, err error) {
 		offset := in.InputOffset()
 		r.values, err = in.Read()
 		text := unread.Next(int(in.InputOffset() - offset))
+
 		if broken, ok := errors.AsType[*csv.ParseError](err); ok {
-			r.number, r.problem = broken.StartLine, fmt.Errorf("%w; see --quoting", broken.Err)
+			r.number = broken.StartLine
+			r.problem = fmt.Errorf("%w; see --quoting", broken.Err)
 			if broken.Line > broken.StartLine {
 				r.problem = fmt.Errorf("want a closing quote, have none up to line %d; all these lines are rejected", broken.Line)
 			}
@@ -135,6 +150,7 @@ func (f Format) csvRecords(file io.Reader, first string) func() (record, error) 
 		if err != nil {
 			return r, err
 		}
+
 		r.number, _ = in.FieldPos(0)
 		for i, value := range r.values {
 			if isNull(value) && !bytes.Contains(text, []byte(`"`+value+`"`)) {
@@ -152,6 +168,7 @@ func (f Format) unquotedRecords(in *bufio.Reader) func() (record, error) {
 		return f.Quoting == "backslash" && (len(text)-len(strings.TrimRight(text, `\`)))%2 == 1
 	}
 	next := textLines(in)
+
 	return func() (r record, err error) {
 		var text string
 		r.number, text, err = next()
@@ -163,9 +180,11 @@ func (f Format) unquotedRecords(in *bufio.Reader) func() (record, error) {
 			}
 			text += "\n" + more
 		}
+
 		value := ""
 		for part := range strings.SplitSeq(text, f.Delimiter) {
-			switch value += part; {
+			value += part
+			switch {
 			case endsInEscape(value):
 				value += f.Delimiter
 				continue
@@ -174,7 +193,9 @@ func (f Format) unquotedRecords(in *bufio.Reader) func() (record, error) {
 			case f.Quoting == "backslash":
 				value = unescape.Replace(value)
 			}
-			r.values, value = append(r.values, value), ""
+
+			r.values = append(r.values, value)
+			value = ""
 		}
 		return r, err
 	}
@@ -186,7 +207,9 @@ func textLines(in *bufio.Reader) func() (number int, text string, err error) {
 	return func() (int, string, error) {
 		for {
 			text, err := in.ReadString('\n')
-			if number++; strings.TrimSpace(text) != "" && (err == nil || errors.Is(err, io.EOF)) {
+			number++
+
+			if strings.TrimSpace(text) != "" && (err == nil || errors.Is(err, io.EOF)) {
 				return number, strings.TrimRight(text, "\r\n"), nil
 			}
 			if err != nil {
@@ -202,28 +225,37 @@ func (f Format) tableReader(next func() (record, error), columns []column) (func
 	if err = cmp.Or(err, first.problem); err != nil {
 		return nil, fmt.Errorf("%w: the first line: %w", ErrFormat, err)
 	}
+
 	positions, err := f.locate(first.values, columns)
 	if err != nil {
 		return nil, err
 	}
+
 	firstIsRead, err := f.isHeader(first.values, columns)
 	if err != nil {
 		return nil, err
 	}
+
 	var header []string // joined files repeat their header
 	if firstIsRead {
 		header = slices.Clone(first.values)
 	}
 	footer := regexp.MustCompile(`^\(\d+ rows?\)$`) // psql prints it
+	holdsNoData := func(values []string) bool {
+		return !slices.ContainsFunc(values, isSet) || slices.Equal(values, header) || len(values) == 1 && footer.MatchString(values[0])
+	}
+
 	return func() (line, error) {
 		if !firstIsRead {
 			firstIsRead = true
 			return f.pick(first, columns, positions), nil
 		}
+
 		r, err := next()
-		for err == nil && r.problem == nil && (!slices.ContainsFunc(r.values, isSet) || slices.Equal(r.values, header) || len(r.values) == 1 && footer.MatchString(r.values[0])) {
+		for err == nil && r.problem == nil && holdsNoData(r.values) {
 			r, err = next()
 		}
+
 		if len(r.values) != len(first.values) && r.problem == nil {
 			r.problem = fmt.Errorf("want %d columns as in the first line, have %d", len(first.values), len(r.values))
 		}
@@ -238,9 +270,11 @@ func isSet(value string) bool { return value != "" }
 
 func (f Format) pick(r record, columns []column, positions []int) line {
 	for i, position := range positions {
-		if r.fields[i] = columns[i].absent; position >= 0 {
+		r.fields[i] = columns[i].absent
+		if position >= 0 {
 			r.fields[i] = r.values[position]
 		}
+
 		if f.Delimiter == "\t" && f.Quoting == "" && strings.Contains(r.fields[i], `\`) { // a guess could change an id
 			r.problem = errors.New("a backslash is ambiguous: add --quoting backslash for PostgreSQL and MySQL, or --quoting csv for a spreadsheet")
 		}
@@ -260,15 +294,22 @@ func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (fu
 	if keys == nil {
 		return nil, fmt.Errorf("%w: want each JSON object on one line, in UTF-8: convert it with jq -c", ErrFormat)
 	}
+
 	positions, err := f.locate(keys, columns)
 	if err != nil {
 		return nil, err
 	}
+
 	next := textLines(in)
 	return func() (line, error) {
 		number, text, err := next()
+		if err != nil {
+			return line{}, err
+		}
+
 		object, problem := parseObject(text)
 		l := line{number: number, problem: problem}
+
 		var added []string // later objects may have keys that the first one omits
 		for key := range object {
 			if !slices.Contains(keys, key) {
@@ -276,20 +317,25 @@ func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (fu
 			}
 		}
 		slices.Sort(added)
+
 		for i, c := range columns {
-			names, position := keys, positions[i]
+			names := keys
+			position := positions[i]
 			if _, dropped := f.Columns[c.names[0]]; position < 0 && !dropped && added != nil {
-				names, position = added, indexOfName(added, c.names...)
+				names = added
+				position = indexOfName(added, c.names...)
 			}
 			if position < 0 {
 				l.fields[i] = c.absent
 				continue
 			}
-			if l.fields[i], problem = jsonText(object[names[position]]); problem != nil {
+
+			l.fields[i], problem = jsonText(object[names[position]])
+			if problem != nil {
 				l.problem = fmt.Errorf("%s: %w", c.names[0], problem)
 			}
 		}
-		return l, err
+		return l, nil
 	}, nil
 }
 
@@ -310,7 +356,9 @@ func jsonText(value json.RawMessage) (text string, err error) {
 	case value[0] != '"' && value[0] != 'n':
 		return string(value), nil
 	}
-	if err = json.Unmarshal(value, &text); hasLoneSurrogate(value, text) {
+
+	err = json.Unmarshal(value, &text)
+	if hasLoneSurrogate(value, text) {
 		return "", errors.New("want valid Unicode, have half of a surrogate pair")
 	}
 	return text, err
@@ -323,6 +371,7 @@ func hasLoneSurrogate(encoded []byte, decoded string) bool {
 	if replacements == 0 {
 		return false
 	}
+
 	text := strings.ToLower(strings.ReplaceAll(string(encoded), `\\`, "")) // an escaped backslash starts no escape
 	return replacements > strings.Count(text, "\uFFFD")+strings.Count(text, `\ufffd`)
 }

@@ -47,7 +47,9 @@ func (l line) toState() (stateLine, bool) {
 	if l.problem != nil || l.fields[0] != "" {
 		return stateLine{}, false
 	}
-	video, state := storage.VideoID(l.fields[1]), slices.Index(stateNames(), l.fields[2])
+
+	video := storage.VideoID(l.fields[1])
+	state := slices.Index(stateNames(), l.fields[2])
 	return stateLine{l.number, video, storage.VideoState(state)}, state > 0 && video.Valid() //nolint:gosec // an index of stateNames
 }
 
@@ -58,22 +60,26 @@ func (r *run) importStates(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var added []stateLine
 	for _, l := range r.states {
 		switch state, found := stored[l.video]; {
 		case !found:
-			stored[l.video], added = l.state, append(added, l)
+			stored[l.video] = l.state
+			added = append(added, l)
 		case state == l.state:
 			r.Unchanged++
 		default:
 			r.reject(l.line, errors.New(`the video already has another state: change it with "likewise video"`))
 		}
 	}
+
 	if len(r.states) > 0 && !r.DryRun {
 		if err := insertStates(ctx, r.Store, added); err != nil {
 			return err
 		}
 	}
+
 	r.Changed += len(added)
 	return nil
 }
@@ -92,6 +98,7 @@ func insertStates(ctx context.Context, store *sqlstore.Store, lines []stateLine)
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return store.WaitForWriters(ctx)
@@ -104,6 +111,7 @@ func readStates(ctx context.Context, store *sqlstore.Store, videos []storage.Vid
 		State      storage.VideoState
 		Generation int64
 	}
+
 	states := map[storage.VideoID]storage.VideoState{}
 	for part := range slices.Chunk(videos, statesPerStatement) {
 		records, err := sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[record], "read_videos", part)

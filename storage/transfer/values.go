@@ -25,12 +25,16 @@ func (f Format) toSet(text fields, now time.Time) (set storage.Set, err error) {
 	if set.User, ok = encodeUserID(text[0]); !ok {
 		return set, errors.New("user_id: want " + storage.UserIDRule)
 	}
-	if set.Video = storage.VideoID(text[1]); !set.Video.Valid() {
+
+	set.Video = storage.VideoID(text[1])
+	if !set.Video.Valid() {
 		return set, errors.New("video_id: want " + storage.VideoIDRule)
 	}
+
 	if set.Desired, ok = f.reaction(text[2]); !ok && (len(f.Like) == 0 || len(f.None) > 0) {
 		return set, fmt.Errorf("reaction: want a value that --like, --dislike or --none lists, have %.20q", text[2])
 	}
+
 	set.Cause = storage.CauseImport
 	set.ImportedTime, err = f.parseTime(strings.TrimSpace(text[3]), now)
 	return set, err
@@ -43,6 +47,7 @@ func (f Format) reaction(value string) (_ storage.Reaction, known bool) {
 	among := func(list ...string) bool {
 		return slices.ContainsFunc(list, func(listed string) bool { return strings.EqualFold(plainValue(listed), value) })
 	}
+
 	switch {
 	case among(f.Like...):
 		return storage.Like, true
@@ -62,7 +67,8 @@ func (f Format) reaction(value string) (_ storage.Reaction, known bool) {
 
 // plainValue writes equal numbers alike: 4.0 becomes 4, and 4,50 becomes 4.5.
 func plainValue(value string) string {
-	if value = strings.TrimSpace(value); !strings.ContainsAny(value, ".,") {
+	value = strings.TrimSpace(value)
+	if !strings.ContainsAny(value, ".,") {
 		return value
 	}
 	return strings.TrimSuffix(strings.TrimRight(strings.Replace(value, ",", ".", 1), "0"), ".")
@@ -73,6 +79,7 @@ func (f Format) parseTime(text string, now time.Time) (time.Time, error) {
 	if text == "" || text == "0" || strings.HasPrefix(text, "0000-00-00") { // MySQL's zero date
 		return noTime(), nil
 	}
+
 	t, ok := parseUnixTime(text)
 	if !ok {
 		date, clock, _ := strings.Cut(strings.Replace(strings.TrimSuffix(text, " UTC"), "T", " ", 1), " ")
@@ -81,11 +88,13 @@ func (f Format) parseTime(text string, now time.Time) (time.Time, error) {
 		if layout == "" {
 			return t, fmt.Errorf("created_at: want --date-order dmy or mdy for a date with slashes, have %.40q", text)
 		}
+
 		var err error
 		if t, err = time.Parse(layout+"T"+clockLayout(clock), date+"T"+clock); err != nil {
 			return t, fmt.Errorf("created_at: want a time such as 2024-05-01T12:00:00Z or 1714564800, have %.40q", text)
 		}
 	}
+
 	if t.Unix() < 0 || t.After(now) {
 		return t, fmt.Errorf("created_at: want a time between 1970 and now, have %.40q", text)
 	}
@@ -102,6 +111,7 @@ func parseUnixTime(text string) (time.Time, bool) {
 	if _, err := strconv.ParseInt(whole, 10, 64); err != nil {
 		return time.Time{}, false
 	}
+
 	since, err := time.ParseDuration(text + [...]string{"s", "ms", "us", "ns"}[(len(whole)-9)/3])
 	return time.Unix(0, 0).Add(since), err == nil
 }
@@ -112,6 +122,7 @@ func (f Format) dateLayout(date string) string {
 	if strings.LastIndexAny(date, "./") == len(date)-len("/06") {
 		year = "06"
 	}
+
 	separator := strings.IndexAny(date, "./")
 	switch {
 	case separator < 0:
@@ -119,6 +130,7 @@ func (f Format) dateLayout(date string) string {
 	case separator == len("2006"):
 		return "2006/1/2"
 	}
+
 	layouts := map[string]string{"dmy": "2/1/" + year, "mdy": "1/2/" + year}
 	if date[separator] == '.' {
 		return strings.ReplaceAll(layouts[cmp.Or(f.DateOrder, "dmy")], "/", ".")
@@ -130,7 +142,10 @@ func (f Format) dateLayout(date string) string {
 func clockLayout(clock string) string {
 	zone := ""
 	if i := strings.IndexAny(clock, "Z+-"); i >= 0 {
-		switch clock, zone = clock[:i], clock[i:]; {
+		zone = clock[i:]
+		clock = clock[:i]
+
+		switch {
 		case strings.Contains(zone, ":"):
 			zone = "Z07:00"
 		case len(zone) == len("+0200"):
@@ -139,6 +154,7 @@ func clockLayout(clock string) string {
 			zone = "Z07"
 		}
 	}
+
 	layout := [...]string{"", "15:04", "15:04:05"}[min(strings.Count(clock, ":"), 2)]
 	if strings.HasSuffix(clock, "M") {
 		layout = strings.Replace(layout, "15", "3", 1) + "PM"
