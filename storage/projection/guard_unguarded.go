@@ -22,6 +22,7 @@ func injectFault(ctx context.Context, store *sqldb.DB, s step, deltas map[storag
 		})
 		clear(deltas)
 	}
+
 	if !guard.InForce("as-of-with-head") {
 		now, _ := store.Now(ctx)
 		for i := range s.asOf {

@@ -41,10 +41,14 @@ var (
 // Lag returns how many slots count asynchronously, and how far the slowest of these slots is behind its log.
 func Lag(ctx context.Context, store *sqldb.DB) (slots int, lag time.Duration, _ error) {
 	backlogs, err := readBacklogs(ctx, store, storage.AllSlots())
+	if err != nil {
+		return 0, 0, err
+	}
+
 	for _, b := range backlogs {
 		lag = max(lag, b.HeadAsOf.Sub(b.AsOf))
 	}
-	return len(backlogs), lag, err
+	return len(backlogs), lag, nil
 }
 
 // SetMode switches all slots to synchronous or asynchronous counting, one by one, while nodes serve.
@@ -54,6 +58,7 @@ func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slot
 	if mode != Sync && mode != Async {
 		return fmt.Errorf("counting mode: want sync or async, have %q", mode)
 	}
+
 	for slot := range storage.Slot(storage.Slots) {
 		_, err := backoff.Retry(ctx, func() (struct{}, error) {
 			err := switchSlot(ctx, store, slot, mode)
@@ -65,8 +70,10 @@ func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slot
 		if err != nil {
 			return fmt.Errorf("switch slot %d to %s: %w", slot, mode, err)
 		}
+
 		progress(int(slot) + 1)
 	}
+
 	return CheckMode(ctx, store, mode) // another switch may have run concurrently
 }
 
@@ -76,10 +83,14 @@ var ErrOtherMode = errors.New("this database has another mode")
 // CheckMode returns ErrOtherMode unless all slots have the mode.
 func CheckMode(ctx context.Context, store *sqldb.DB, mode Mode) error {
 	async, _, err := Lag(ctx, store)
-	if err == nil && async != map[Mode]int{Async: storage.Slots}[mode] {
+	if err != nil {
+		return err
+	}
+
+	if mode == Async && async < storage.Slots || mode != Async && async > 0 {
 		return fmt.Errorf("%w: %d of %d slots are async", ErrOtherMode, async, storage.Slots)
 	}
-	return err
+	return nil
 }
 
 // switchSlot tries to switch one slot to synchronous or asynchronous counting. If many logged changes are still
@@ -89,16 +100,22 @@ func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mo
 	if !errors.Is(err, errLongBacklog) {
 		return err
 	}
+
 	backlogs, err := readBacklogs(ctx, store, []storage.Slot{slot})
+	if err != nil {
+		return err
+	}
+
 	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return b.Slot != slot })
-	return cmp.Or(err, catchUp(ctx, store, backlogs, func(int64) {}), errLongBacklog)
+	return cmp.Or(catchUp(ctx, store, backlogs, func(int64) {}), errLongBacklog)
 }
 
 // switchLocked changes a slot's counting mode under the lock that every write to the slot takes. So
 // each change is counted by its write or by the background Projector, never by both.
 func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mode) error {
-	b, slots, isAsync := backlog{Slot: slot}, []storage.Slot{slot}, false
-	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync, nil) })
+	b := backlog{Slot: slot}
+	var isAsync bool
+	tx.Queue("lock_heads", []storage.Slot{slot}).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync, nil) })
 	tx.Queue("projection_try_cursor", slot).QueryRow(func(row pgx.Row) error {
 		err := row.Scan(&b.Cursor)
 		if errors.Is(err, pgx.ErrNoRows) {
@@ -112,10 +129,12 @@ func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mod
 	if b.Cursor == 0 {
 		return errCursorLocked
 	}
+
 	if isAsync {
 		if b.Head-b.Cursor > maxChangesUnderLock {
 			return errLongBacklog
 		}
+
 		rest, _ := nextStep([]backlog{b})
 		deltas, err := rest.readDeltas(ctx, tx)
 		if err != nil {
@@ -123,6 +142,7 @@ func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mod
 		}
 		txn.AddToCounterShards(tx, deltas)
 	}
+
 	tx.Queue("projection_set_mode", slot, mode == Async, b.Head)
 	return nil
 }

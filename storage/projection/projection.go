@@ -47,7 +47,8 @@ type backlog struct {
 // readBacklogs returns the uncounted range of the change log for each given slot that counts asynchronously.
 // It also returns other such slots that no node has processed recently, so that this node can take them over.
 func readBacklogs(ctx context.Context, store *sqldb.DB, slots []storage.Slot) ([]backlog, error) {
-	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, store.SQL.Traits.TakeOverAfter.Seconds())
+	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog],
+		"projection_read_backlogs", slots, store.SQL.Traits.TakeOverAfter.Seconds())
 }
 
 // step holds the change log ranges that one transaction adds to the counts, as parallel arrays for
@@ -64,13 +65,19 @@ type step struct {
 func nextStep(backlogs []backlog) (s step, rest []backlog) {
 	for _, b := range backlogs {
 		to := min(b.Head, b.Cursor+maxChanges/int64(len(backlogs)))
-		s.slots, s.from, s.to = append(s.slots, b.Slot), append(s.from, b.Cursor), append(s.to, to)
+		s.slots = append(s.slots, b.Slot)
+		s.from = append(s.from, b.Cursor)
+		s.to = append(s.to, to)
 		s.changes += to - b.Cursor
-		if b.Cursor = to; to == b.Head {
+
+		if to == b.Head {
 			s.asOf = append(s.asOf, b.HeadAsOf)
-		} else {
-			s.asOf, rest = append(s.asOf, b.AsOf), append(rest, b)
+			continue
 		}
+
+		s.asOf = append(s.asOf, b.AsOf)
+		b.Cursor = to
+		rest = append(rest, b)
 	}
 	return s, rest
 }
@@ -85,6 +92,7 @@ func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 			return err
 		}
 		injectFault(ctx, store, s, deltas)
+
 		tx.Queue("projection_lock_cursors", s.slots)
 		tx.Queue("projection_advance_cursors", s.slots, s.from, s.to, s.asOf, len(s.slots)).Exec(func(pgconn.CommandTag) error {
 			advanced = true
@@ -93,6 +101,7 @@ func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 		txn.AddToCounterShards(tx, deltas)
 		return nil
 	})
+
 	if state := sqldb.SQLState(err); state == "40001" || (state == failedCondition && !advanced) {
 		return errCursorMoved
 	}
@@ -105,17 +114,20 @@ func (s step) readDeltas(ctx context.Context, tx *sqldb.Tx) (map[storage.ShardKe
 	if s.changes == 0 {
 		return deltas, nil
 	}
+
 	var found int64
 	var shard storage.ShardKey
 	var previous, next storage.Reaction
 	var n int64
-	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(sqldb.ForEach([]any{&shard.Video, &shard.Slot, &previous, &next, &n}, func() {
+	columns := []any{&shard.Video, &shard.Slot, &previous, &next, &n}
+	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(sqldb.ForEach(columns, func() {
 		deltas[shard] = deltas[shard].Plus(storage.Transition(previous, next).Times(n))
 		found += n
 	}))
 	if err := tx.Flush(ctx); err != nil {
 		return nil, err
 	}
+
 	if found != s.changes {
 		return nil, fmt.Errorf("%w: found %d of %d", errLogGap, found, s.changes)
 	}
@@ -146,6 +158,7 @@ func catchUp(ctx context.Context, store *sqldb.DB, backlogs []backlog, applied f
 		case err != nil:
 			return err
 		}
+
 		applied(s.changes)
 		backlogs = rest
 	}

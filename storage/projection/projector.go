@@ -44,7 +44,8 @@ func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, register
 	p := &Projector{
 		store: store, slots: slots,
 		failures: failurelog.New(log,
-			"projection failed: with asynchronous counting, new reactions are missing from the counts until an automatic retry succeeds", "projection works again"),
+			"projection failed: with asynchronous counting, new reactions are missing from the counts until an automatic retry succeeds",
+			"projection works again"),
 		lagChanges: metrics.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_projection_lag_changes", Help: "Changes that this node found uncounted at the start of its last round.",
 		}),
@@ -52,11 +53,14 @@ func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, register
 			Name: "likewise_projection_changes_total", Help: "Changes that this node has added to the counter shards asynchronously.",
 		}),
 		negatives: metrics.NewCounter(prometheus.CounterOpts{
-			Name: "likewise_projection_refused_negatives_total", Help: "Rounds in which a count would have fallen below zero. Any value above 0 means that a count was wrong.",
+			Name: "likewise_projection_refused_negatives_total",
+			Help: "Rounds in which a count would have fallen below zero. Any value above 0 means that a count was wrong.",
 		}),
 	}
+
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "likewise_projection_lag_seconds", Help: "Age of the oldest as-of among the slots that this node projects. 0 with synchronous counting.",
+		Name: "likewise_projection_lag_seconds",
+		Help: "Age of the oldest as-of among the slots that this node projects. 0 with synchronous counting.",
 	}, p.lagSeconds)
 	return p
 }
@@ -72,7 +76,9 @@ func (p *Projector) lagSeconds() float64 {
 // positions stored in the database.
 func (p *Projector) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		began, interval := time.Now(), idleInterval
+		began := time.Now()
+		interval := idleInterval
+
 		changes, err := p.round(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -84,6 +90,7 @@ func (p *Projector) Run(ctx context.Context) {
 				interval = busyInterval
 			}
 		}
+
 		storage.Sleep(ctx, interval-time.Since(began))
 		if err == nil && p.oldestAsOf.Load() == nil {
 			p.failures.End()
@@ -113,23 +120,28 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 		p.oldestAsOf.Store(nil) // the nodes that take over this node's slots report their lag
 		return 0, sqldb.ReportedIfDown(err)
 	}
+
 	var own, abandoned []backlog
 	var oldest *time.Time
 	for _, b := range backlogs {
 		switch {
-		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2: // rewriting an idle slot's timestamp at every poll would bloat the table
+		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2:
+			// Rewriting an idle slot's timestamp at every poll would bloat the table.
 		case slices.Contains(slots, b.Slot):
 			own = append(own, b)
 		default:
 			abandoned = append(abandoned, b)
 		}
+
 		if oldest == nil || b.AsOf.Before(*oldest) {
 			oldest = &b.AsOf
 		}
 		changes += b.Head - b.Cursor
 	}
+
 	p.oldestAsOf.Store(oldest)
 	p.lagChanges.Set(float64(changes))
+
 	count := func(n int64) { p.applied.Add(float64(n)) }
 	// All nodes compete for slots whose owner has stalled. These slots get separate transactions, so that
 	// a conflict does not roll back this node's own slots.
@@ -137,6 +149,7 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	if sqldb.IsNegativeCounter(err) {
 		p.negatives.Inc()
 	}
+
 	if err == nil && len(backlogs) > 0 && len(own)+len(abandoned) == len(backlogs) {
 		p.oldestAsOf.Store(&backlogs[0].HeadAsOf)
 	}

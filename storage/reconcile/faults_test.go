@@ -19,13 +19,13 @@ import (
 // R50
 func TestKilledWalkIsContinuedByTwoReconcilers(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
-	db, videos := newDatabase(t), storagetest.Size(2*walkPage, 1000)
+	db, videos := newDatabase(t), storagetest.Size(2*scanPage, 1000)
 	db.addRows(t, videos, 1)
 	stop := storagetest.Load(t, db.store, 8, 10*time.Millisecond, storagetest.RandomSets(videos, 10))
 	storagetest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())") // not in the first page
 	require.Positive(t, storagetest.Number(t, db.conn, "SELECT length(last_key) FROM cursors WHERE name = 'reconcile'"))
 	second := storagetest.StartJob(t, db.url)
-	require.NoError(t, newJob(db.store, 300).walk(t.Context()))
+	require.NoError(t, newJob(db.store, 300).checkAll(t.Context()))
 	<-second.Done()
 	require.NoError(t, second.Err())
 	stop()

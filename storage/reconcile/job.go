@@ -24,16 +24,16 @@ const (
 	rowsPerCheck = 2500
 	// roundInterval is the pause between two background passes that look for wrong counts.
 	roundInterval = 30 * time.Second
-	// walkPage is how many videos the background recount of all videos checks before it stores its position.
-	walkPage = 100
+	// scanPage is how many videos the background recount of all videos checks before it stores its position.
+	scanPage = 100
 )
 
 // Job continuously finds and repairs wrong counts. Its three queues share one rate limit:
 //
 //   - videos that changed recently in this node's slots;
 //   - the large videos among them, which would delay the small ones;
-//   - a walk through all videos by id, so the least recently checked video comes next.
-//     The home node of slot 0 runs the walk.
+//   - a scan of all videos by id, so the least recently checked video comes next.
+//     The home node of slot 0 runs the scan.
 type Job struct {
 	reconciler Reconciler
 	slots      func() []storage.Slot
@@ -56,11 +56,17 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 		}
 		return err
 	}
+
 	metrics := promauto.With(registerer)
 	return &Job{
-		reconciler: r, slots: slots, log: log, interval: roundInterval, maxRecent: videosPerSecond * int(roundInterval.Seconds()),
+		reconciler: r,
+		slots:      slots,
+		log:        log,
+		interval:   roundInterval,
+		maxRecent:  videosPerSecond * int(roundInterval.Seconds()),
 		failureLog: failurelog.New(log,
-			"reconcile failed: stored counts could not be checked or repaired, so a wrong count may stay until a later check", "reconcile works again"),
+			"reconcile failed: stored counts could not be checked or repaired, so a wrong count may stay until a later check",
+			"reconcile works again"),
 		checked: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_reconcile_checked_total", Help: "Videos whose counter shards this node has compared with their reactions.",
 		}),
@@ -75,26 +81,32 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 
 // Run finds and repairs wrong counts until ctx ends.
 func (j *Job) Run(ctx context.Context) {
-	var queues sync.WaitGroup
 	repeat := func(pass func(context.Context) error, pause time.Duration) {
 		for storage.Sleep(ctx, pause) {
 			j.reportFailure(ctx, sqldb.ReportedIfDown(pass(ctx)))
 		}
 	}
+
+	var queues sync.WaitGroup
 	queues.Go(func() { repeat(j.checkRecent, j.interval) })
 	queues.Go(func() { repeat(j.checkLarge, j.interval/10) })
-	queues.Go(func() { repeat(j.walk, j.interval) })
+	queues.Go(func() { repeat(j.checkAll, j.interval) })
 	queues.Wait()
 }
 
 func (j *Job) checkRecent(ctx context.Context) error {
 	small := j.reconciler
 	small.skipLarge = true
+
 	videos, err := sqldb.Collect(ctx, small.Store.Snapshot, pgx.RowTo[storage.VideoID], "reconcile_list_recent", j.slots(), j.maxRecent)
+	if err != nil {
+		return err
+	}
+
 	for _, video := range videos {
 		j.check(ctx, small, video)
 	}
-	return err
+	return nil
 }
 
 func (j *Job) checkLarge(ctx context.Context) error {
@@ -106,8 +118,8 @@ func (j *Job) checkLarge(ctx context.Context) error {
 	return nil
 }
 
-// walk checks the counts of all videos in id order, resuming at the position stored in the database.
-func (j *Job) walk(ctx context.Context) error {
+// checkAll checks the counts of all videos in id order, resuming at the position stored in the database.
+func (j *Job) checkAll(ctx context.Context) error {
 	store := j.reconciler.Store
 	for slices.Contains(j.slots(), 0) {
 		var last storage.VideoID
@@ -118,14 +130,18 @@ func (j *Job) walk(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		videos, err := store.ListVideos(ctx, storage.AllSlots(), last, walkPage)
+
+		videos, err := store.ListVideos(ctx, storage.AllSlots(), last, scanPage)
 		if err != nil {
 			return err
 		}
+
 		last = "" // after an empty page, the next scan starts at the first video
-		for _, last = range videos {
-			j.check(ctx, j.reconciler, last)
+		for _, video := range videos {
+			j.check(ctx, j.reconciler, video)
+			last = video
 		}
+
 		err = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Queue("reconcile_save_position", last)
 			return nil
@@ -145,14 +161,18 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 		j.large.Store(video, nil)
 		return
 	}
+
 	j.mismatches.Add(float64(len(report.Drifts)))
-	if j.reportFailure(ctx, err); err != nil {
+	if err != nil {
+		j.reportFailure(ctx, err)
 		return
 	}
+
 	j.checked.Inc()
 	j.failureLog.Record(nil)
 	if len(report.Drifts) > 0 {
-		j.log.Warn(`repaired a wrong count: see "likewise repairs"`, zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
+		j.log.Warn(`repaired a wrong count: see "likewise repairs"`,
+			zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
 	}
 }
 

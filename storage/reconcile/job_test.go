@@ -19,7 +19,7 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 	db.addRows(t, 5, 1)
 	storagetest.Exec(t, db.conn, "UPDATE cursors SET last_key = 'video-2' WHERE name = 'reconcile'")
 	for _, left := range []int64{3, 0} {
-		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
+		require.NoError(t, newJob(db.store, 1000).checkAll(t.Context()))
 		require.Equal(t, left, storagetest.Drift(t, db.conn))
 	}
 }

@@ -96,6 +96,7 @@ func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report,
 		if err := tx.Flush(ctx); err != nil {
 			return err
 		}
+
 		if m.rowsRead == maxSnapshotRows {
 			return errLarge
 		}
@@ -108,6 +109,7 @@ func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report,
 	if err != nil {
 		return Report{}, fmt.Errorf("measure %q: %w", video, err)
 	}
+
 	return m.report(), nil
 }
 
@@ -122,12 +124,14 @@ func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *
 		if err := tx.Flush(ctx); err != nil {
 			return err
 		}
+
 		if m.identity != "" && m.identity != tx.Identity() {
 			return errReplaced
 		}
 		m.identity = tx.Identity()
 		return nil
 	})
+
 	if m.pace != nil {
 		return errors.Join(err, m.pace(ctx, m.rowsRead))
 	}
@@ -149,6 +153,7 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 			return err
 		}
 	}
+
 	m.pace = nil // with a rate limit, the recount might never catch up with the change log
 	for done := false; !done; {
 		err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) (err error) {
@@ -172,12 +177,16 @@ func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int
 	if err := tx.Flush(ctx); err != nil || !guard.RecountLog {
 		return true, err
 	}
-	ranges, left := make([]logRange, len(ends)), int64(maxSnapshotChanges)
+
+	ranges := make([]logRange, len(ends))
+	left := int64(maxSnapshotChanges)
 	for slot, end := range ends {
 		to := min(end, counted[slot]+left)
 		ranges[slot] = logRange{storage.Slot(slot), counted[slot], to}
-		left, counted[slot] = left-(to-counted[slot]), to
+		left -= to - counted[slot]
+		counted[slot] = to
 	}
+
 	return left > 0, m.addChanges(ctx, tx, ranges, &m.recount)
 }
 
@@ -198,15 +207,18 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	var sum storage.Tally
 	var backlogs []logRange
 	tx.Queue("reconcile_read_shards", m.video).Query(sqldb.ForEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
-		m.stored[slot], m.exists[slot] = sum, true
+		m.stored[slot] = sum
+		m.exists[slot] = true
 	}))
 	tx.Queue("reconcile_read_backlogs").Query(sqldb.AppendTo(&backlogs, pgx.RowToStructByPos[logRange]))
 	if err := tx.Flush(ctx); err != nil {
 		return err
 	}
+
 	if err := m.addChanges(ctx, tx, backlogs, &m.stored); err != nil || m.stored == m.recount {
 		return err
 	}
+
 	for _, slot := range storage.AllSlots() {
 		if m.stored[slot] != m.recount[slot] {
 			tx.Queue("reconcile_read_repairs", m.video, slot).Query(sqldb.ForEach([]any{&m.repairs[slot]}, func() {}))
@@ -247,12 +259,15 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 		return nil
 	}
 	m.rowsRead += missing
+
 	var previous, next storage.Reaction
 	tx.Queue("reconcile_sum_changes", m.video, slots, from, to).Query(sqldb.ForEach([]any{&slot, &previous, &next, &n}, func() {
-		if missing -= n; slot >= 0 {
+		missing -= n
+		if slot >= 0 {
 			sums[slot] = sums[slot].Plus(storage.Transition(previous, next).Times(n))
 		}
 	}))
+
 	if err := tx.Flush(ctx); err != nil || missing == 0 {
 		return err
 	}
@@ -262,8 +277,10 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 func (m *measurement) report() Report {
 	var stored, recount storage.Tally
 	for slot := range storage.Slots {
-		stored, recount = stored.Plus(m.stored[slot]), recount.Plus(m.recount[slot])
+		stored = stored.Plus(m.stored[slot])
+		recount = recount.Plus(m.recount[slot])
 	}
+
 	report := Report{Video: m.video, Stored: stored, Recount: recount, identity: m.identity}
 	for _, slot := range storage.AllSlots() {
 		d := Drift{CounterSlot: slot, Stored: m.stored[slot], Recount: m.recount[slot], repairs: m.repairs[slot]}

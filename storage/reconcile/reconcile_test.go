@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) {
 	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) {
-		if err := newJob(store, 300).walk(ctx); err != nil {
+		if err := newJob(store, 300).checkAll(ctx); err != nil {
 			panic(err)
 		}
 	})
@@ -109,7 +109,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 			storagetest.Exec(t, db.conn, damage.sql, video)
 		}
 		storagetest.AwaitSnapshot(t, db.Store)
-		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
+		require.NoError(t, newJob(db.store, 1000).checkAll(t.Context()))
 		stop()
 		require.Zero(t, storagetest.Drift(t, db.conn))
 		require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")

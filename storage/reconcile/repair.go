@@ -30,14 +30,18 @@ func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Repor
 		if err != nil || len(report.Drifts) == 0 {
 			return report, err
 		}
+
 		if err = r.repair(ctx, report); err == nil {
 			return report, nil
 		}
+
 		refusal, refused := errors.AsType[*pgconn.PgError](err)
 		if refused && attempt > 2 && (refusal.Code == "23514" || refusal.Code == "22P02") { // a shard would become negative, or is missing
 			_ = r.repair(ctx, report.increases()) // the next measurement shows the outcome
 		}
-		if denied := refused && refusal.Code == "42501"; !refused || denied || attempt == repairAttempts || !storage.Sleep(ctx, time.Duration(attempt)*retryPause) {
+
+		retryable := refused && refusal.Code != "42501" && attempt < repairAttempts // 42501 is insufficient_privilege
+		if !retryable || !storage.Sleep(ctx, time.Duration(attempt)*retryPause) {
 			return report, fmt.Errorf("repair %q: %w", video, err)
 		}
 	}
@@ -54,6 +58,7 @@ func (r Report) increases() Report {
 			drifts = append(drifts, d)
 		}
 	}
+
 	r.Drifts = drifts
 	return r
 }
@@ -75,9 +80,11 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		if err := tx.Flush(ctx); err != nil {
 			return err
 		}
+
 		if tx.Identity() != report.identity {
 			return errReplaced
 		}
+
 		txn.AddToCounterShards(tx, corrections) // sent with COMMIT, so the counter row locks block writes only briefly
 		tx.Queue("reconcile_raise_revs", report.Video, slots)
 		return nil
@@ -99,6 +106,7 @@ func (r Reconciler) Repairs(ctx context.Context, video storage.VideoID, after Re
 	if after.Time.IsZero() {
 		after.Time = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
+
 	repairs, err = sqldb.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (repair Repair, err error) {
 		err = row.Scan(&repair.Video, &repair.CounterSlot, &repair.Stored.Likes, &repair.Stored.Dislikes,
 			&repair.Recount.Likes, &repair.Recount.Dislikes, &repair.Cause, &repair.Actor, &repair.Time)

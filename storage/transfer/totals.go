@@ -43,6 +43,7 @@ func parseMadeUpUser(id string) (madeUpUser, bool) {
 	if !found {
 		return madeUpUser{}, false
 	}
+
 	user := madeUpUser{reaction: storage.Like}
 	kind, number, _ := strings.Cut(name, ":")
 	if kind == "dislike" {
@@ -87,22 +88,26 @@ type TotalsPlan struct {
 func (im Importer) ImportTotals(ctx context.Context, file io.ReaderAt, announce func(TotalsPlan)) (Summary, error) {
 	r := im.newRun()
 	videos, err := r.readTotals(file)
-	if err == nil {
-		videos, err = r.rejectDeleted(ctx, videos)
-	}
 	if err != nil {
 		return r.Summary, err
 	}
+	videos, err = r.rejectDeleted(ctx, videos)
+	if err != nil {
+		return r.Summary, err
+	}
+
 	r.identity = r.Store.Identity()
 	plan, err := r.compareTotals(ctx, videos)
 	if err != nil {
 		return r.Summary, err
 	}
+
 	announce(plan)
 	if r.DryRun {
 		r.Changed = plan.Add + plan.Remove
 		return r.Summary, nil
 	}
+
 	if err := r.writeTotals(ctx, videos, plan.Add+plan.Remove); err != nil {
 		return r.Summary, err
 	}
@@ -116,6 +121,7 @@ func (r *run) readTotals(file io.ReaderAt) (videos []videoTotals, _ error) {
 		if err != nil {
 			return nil, err
 		}
+
 		totals, invalid := l.toTotals()
 		if seen[l.fields[0]] {
 			invalid = errors.New("video_id: an earlier line has the totals of this video")
@@ -124,8 +130,11 @@ func (r *run) readTotals(file io.ReaderAt) (videos []videoTotals, _ error) {
 			r.reject(l.number, err)
 			continue
 		}
-		seen[l.fields[0]], videos = true, append(videos, totals)
+
+		seen[l.fields[0]] = true
+		videos = append(videos, totals)
 	}
+
 	if len(videos) == 0 {
 		return nil, fmt.Errorf("%w: no line is valid", ErrFormat)
 	}
@@ -138,6 +147,7 @@ func (l line) toTotals() (totals videoTotals, _ error) {
 	if !video.Valid() {
 		return totals, errors.New("video_id: want " + storage.VideoIDRule)
 	}
+
 	for i, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
 		text := strings.TrimSpace(l.fields[1+i])
 		want, err := strconv.Atoi(cmp.Or(text, "0"))
@@ -152,13 +162,19 @@ func (l line) toTotals() (totals videoTotals, _ error) {
 // rejectDeleted rejects the line of each deleted video once. The writes would reject it once for each reaction.
 func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoTotals, error) {
 	states, err := readStates(ctx, r.Store, sqldb.Column(videos, func(v videoTotals) storage.VideoID { return v[0].video }))
-	return slices.DeleteFunc(videos, func(v videoTotals) bool {
-		if states[v[0].video] != storage.VideoDeleted {
-			return false
+	if err != nil {
+		return nil, err
+	}
+
+	var kept []videoTotals
+	for _, v := range videos {
+		if states[v[0].video] == storage.VideoDeleted {
+			r.reject(v[0].line, errDeleted)
+		} else {
+			kept = append(kept, v)
 		}
-		r.reject(v[0].line, errDeleted)
-		return true
-	}), err
+	}
+	return kept, nil
 }
 
 // compareTotals reads all reactions of made-up users, and marks them in videos as stored or as surplus.
@@ -167,8 +183,10 @@ func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPl
 	byID := make(map[storage.VideoID]*videoTotals, len(videos))
 	for i, v := range videos {
 		byID[v[0].video] = &videos[i]
-		plan.Likes, plan.Dislikes = plan.Likes+v[0].want, plan.Dislikes+v[1].want
+		plan.Likes += v[0].want
+		plan.Dislikes += v[1].want
 	}
+
 	err := sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		first := storage.MadeUpUser("")
 		return sqldb.Collect(ctx, r.Store.Read, pgx.RowToStructByPos[sqlstore.ListEntry], "transfer_list_made_up",
@@ -178,6 +196,7 @@ func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPl
 		if !ok || byID[e.Video] == nil {
 			return nil
 		}
+
 		switch t := &byID[e.Video][user.reaction-storage.Like]; {
 		case user.number > t.want:
 			t.surplus = append(t.surplus, user.number)
@@ -191,6 +210,7 @@ func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPl
 		}
 		return nil
 	})
+
 	plan.Add = plan.Likes + plan.Dislikes - r.Unchanged
 	return plan, err
 }
@@ -215,6 +235,7 @@ func (t *total) differences() iter.Seq2[int, storage.Reaction] {
 func (r *run) writeTotals(ctx context.Context, videos []videoTotals, count int) error {
 	r.chooseGroups(ctx)
 	always := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) // a made-up user has no live reaction to protect
+
 	var chunk []Write
 	done := 0
 	for _, v := range videos {
@@ -225,9 +246,11 @@ func (r *run) writeTotals(ctx context.Context, videos []videoTotals, count int) 
 					Slot: r.SlotOf(t.video, user), Video: t.video, User: user, Desired: desired,
 					Cause: storage.CauseImport, ImportedTime: noTime(), ReplaceBefore: always,
 				}})
-				if done++; len(chunk) < chunkLines && done < count {
+				done++
+				if len(chunk) < chunkLines && done < count {
 					continue
 				}
+
 				slices.SortFunc(chunk, func(a, b Write) int { return r.compareWrites(&a.Set, &b.Set) })
 				if err := r.commitAll(ctx, chunk, func() error { return nil }); err != nil {
 					return err
