@@ -10,7 +10,7 @@ import (
 	"likewise/storage/guard"
 )
 
-func TestNegativeWithoutAttemptIDReaderSkipsChangesAfterRestore(t *testing.T) {
+func TestWithoutAttemptIDReaderSkipsChangesAfterRestore(t *testing.T) {
 	guard.CursorAttempt = false
 	t.Cleanup(func() { guard.CursorAttempt = true })
 	db := newDatabase(t)

@@ -10,12 +10,12 @@ import (
 	"likewise/e2e/check"
 )
 
-func TestNegativeCursorInItsOwnTransactionCountsTwice(t *testing.T) {
+func TestWithoutCursorInCountsTransactionChangesCountTwice(t *testing.T) {
 	t.Setenv("LIKEWISE_UNGUARDED", "cursor-with-counts")
 	require.Positive(t, repeatStep(t, func(db database) { db.project(t) }))
 }
 
-func TestNegativeAsOfTakenAfterTheChangesIsTooNew(t *testing.T) {
+func TestWithoutAsOfFromHeadCountsSeemTooNew(t *testing.T) {
 	t.Setenv("LIKEWISE_UNGUARDED", "as-of-with-head")
 	found := likeDuringRound(t)
 	require.NotEmpty(t, found)

@@ -43,7 +43,7 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 	storagetest.Exec(t, db.conn, "UPDATE counter_shards SET likes = 2 WHERE video_id = 'zebra'")
 	storagetest.Load(t, db.store, 4, 40*time.Millisecond, storagetest.RandomSets(storagetest.Size(5, 300), 1000))
 	job, began := newJob(db.store, storagetest.Size(2000, defaultRate)), time.Now()
-	storagetest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the walk never reaches the wrong videos
+	storagetest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the scan of all videos never reaches the wrong videos
 	job.interval = storagetest.Size(10*time.Millisecond, roundInterval)
 	storagetest.RunJob(t, job.Run)
 	for _, video := range []string{"zebra", "video-0"} {

@@ -251,7 +251,9 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 	var missing, slot, n int64
 	for _, r := range ranges {
 		if r.From != r.To {
-			slots, from, to = append(slots, int64(r.Slot)), append(from, r.From), append(to, r.To)
+			slots = append(slots, int64(r.Slot))
+			from = append(from, r.From)
+			to = append(to, r.To)
 			missing += max(r.To-r.From, r.From-r.To) // a log that has shrunk lacks changes too
 		}
 	}

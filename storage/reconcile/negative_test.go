@@ -16,17 +16,17 @@ func switchOff(t *testing.T, off *bool) {
 	t.Cleanup(func() { *off = true })
 }
 
-func TestNegativeWithoutRepairNumberTwoRepairsAddUp(t *testing.T) {
+func TestWithoutRepairNumberTwoRepairsAddUp(t *testing.T) {
 	switchOff(t, &guard.RepairNumber)
 	require.Positive(t, repairTwice(t))
 }
 
-func TestNegativeWithoutSourceCheckHalfRestoredRowsAreBelieved(t *testing.T) {
+func TestWithoutSourceCheckHalfRestoredRowsAreBelieved(t *testing.T) {
 	switchOff(t, &guard.RepairSource)
 	require.NoError(t, reconcileAfter(t, duringRestore))
 }
 
-func TestNegativeWithoutFollowingTheLogRebuildIsWrong(t *testing.T) {
+func TestWithoutFollowingTheLogRebuildIsWrong(t *testing.T) {
 	switchOff(t, &guard.RecountLog)
 	require.Positive(t, rebuildBetweenLikes(t))
 }

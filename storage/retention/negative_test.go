@@ -8,19 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNegativeWithoutHeadLockTombstoneVanishesUnderAWrite(t *testing.T) {
+func TestWithoutHeadLockTombstoneVanishesUnderAWrite(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
 	db.tables[1].locksHead = false
 	require.False(t, sweepDuringWrite(t, db))
 }
 
-func TestNegativeIgnoringTheProjectorLosesChanges(t *testing.T) {
+func TestWithoutProjectorCheckSweeperLosesChanges(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, sweepBacklog(t, 1), "lacks rows")
 }
 
-func TestNegativeWithoutRecheckShardDeletionLosesALike(t *testing.T) {
+func TestWithoutRecheckShardDeletionLosesALike(t *testing.T) {
 	t.Parallel()
 	require.Positive(t, driftAfterLateDeletion(t, "c.likes = 0 AND"))
 }

@@ -32,10 +32,12 @@ func (s *server) ddlTimeout() time.Duration {
 func (s *server) launchCockroach(ctx context.Context) error {
 	options := cockroach.FromEnvironment()
 	regions := Regions()
-	options.Regions, options.NodesPerRegion = slices.Compact(regions[:]), 1
+	options.Regions = slices.Compact(regions[:])
+	options.NodesPerRegion = 1
 	if url := os.Getenv(urlVariable); url != "" {
 		options = cockroach.Options{URL: url}
 	}
+
 	up, err := cockroach.Start(ctx, options)
 	if err != nil {
 		return err
@@ -50,15 +52,18 @@ func (s *server) createOnCockroach(ctx context.Context, name string) error {
 	if err := s.database.CreateDatabase(ctx, name); err != nil {
 		return err
 	}
+
 	url := s.database.URL(name)
 	if err := migrate(ctx, url); err != nil {
 		return err
 	}
+
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return fmt.Errorf("connecting to the test server: %w", err)
 	}
 	defer conn.Close(ctx) //nolint:errcheck // the statement has finished
+
 	return awaitFollowerReads(ctx, conn)
 }
 
@@ -101,6 +106,7 @@ func NeedsPostgreSQL(t testing.TB, why string) {
 	if !OnCockroachDB() {
 		return
 	}
+
 	if path := os.Getenv(reportVariable); path != "" {
 		if err := appendLine(path, t.Name()+": "+why); err != nil {
 			t.Fatalf("reporting the skipped test: %v", err)
@@ -115,6 +121,7 @@ func appendLine(path, line string) error {
 		return err
 	}
 	defer f.Close()
+
 	_, err = fmt.Fprintln(f, line)
 	return err
 }

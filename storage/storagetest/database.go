@@ -37,11 +37,13 @@ func fresh(t testing.TB, create func(*server, context.Context, string) error) st
 	t.Helper()
 	s := running(t)
 	name := "likewise_test_" + random()
+
 	ctx, cancel := context.WithTimeout(t.Context(), s.ddlTimeout())
 	defer cancel()
 	if err := create(s, ctx, name); err != nil {
 		t.Fatalf("creating a database for this test: %v", err)
 	}
+
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), s.ddlTimeout())
 		defer cancel()
@@ -49,6 +51,7 @@ func fresh(t testing.TB, create func(*server, context.Context, string) error) st
 			t.Errorf("removing this test's database: %v", err)
 		}
 	})
+
 	return s.database.URL(name)
 }
 
@@ -70,7 +73,9 @@ func Config(url string, options ...Option) sqlstore.Config {
 		Statement: long, IdleInTransaction: long, Lock: long, HeadLock: long,
 		FollowerRead: long, StandbyCheck: long, Probe: long,
 	}}
-	cfg.Committer.RequestTimeout, cfg.Committer.QueueTime = long, long
+	cfg.Committer.RequestTimeout = long
+	cfg.Committer.QueueTime = long
+
 	for _, o := range options {
 		o(&cfg)
 	}
@@ -83,11 +88,13 @@ func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
+
 	store, err := sqlstore.Open(ctx, Config(url, options...))
 	if err != nil {
 		t.Fatalf("opening this test's store: %v", err)
 	}
 	t.Cleanup(store.Close)
+
 	runUntilEnd(t, store)
 	return store
 }
@@ -99,6 +106,7 @@ func runUntilEnd(t testing.TB, store *sqlstore.Store) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() { ended <- store.Run(ctx, context.WithoutCancel(ctx)) }()
+
 	t.Cleanup(func() {
 		stop()
 		select {
@@ -117,10 +125,12 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
+
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		t.Fatalf("connecting to this test's database: %v", err)
 	}
+
 	t.Cleanup(func() {
 		ctx, cancel := cleanupContext(t)
 		defer cancel()
@@ -136,6 +146,7 @@ func Exec(t testing.TB, conn *pgx.Conn, sql string, args ...any) {
 	if OnCockroachDB() { // the emulation takes one statement at a time
 		statements = strings.Split(sql, ";")
 	}
+
 	for _, statement := range statements {
 		if _, err := conn.Exec(t.Context(), statement, args...); err != nil {
 			t.Fatalf("running %s: %v", statement, err)

@@ -39,6 +39,7 @@ func (s *server) emulate(ctx context.Context) error {
 	if err := errors.Join(migrate(ctx, gateway.URL(s.template)), gateway.Close()); err != nil {
 		return err
 	}
+
 	if gateway, err = fakecockroach.New(ctx, s.pg.URL(s.template), fakecockroach.Options{}); err != nil {
 		return err
 	}

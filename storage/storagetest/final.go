@@ -22,6 +22,7 @@ func Final(t testing.TB, url string) check.Snapshot {
 	t.Helper()
 	ctx, cancel := cleanupContext(t)
 	defer cancel()
+
 	final, err := stored.Snapshot(ctx, url)
 	if err != nil {
 		t.Fatalf("reading this test's database: %v", err)

@@ -23,6 +23,7 @@ func MainWithJob(m *testing.M, job func(context.Context, *sqlstore.Store)) {
 		Main(m)
 		return
 	}
+
 	ctx := context.Background()
 	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
 	if err != nil {
@@ -36,6 +37,7 @@ func StartJob(tb testing.TB, url string) *process.Process {
 	tb.Helper()
 	self, err := os.Executable()
 	require.NoError(tb, err)
+
 	child, err := process.Start(process.Spec{Path: self, Env: append(os.Environ(), jobDatabaseVariable+"="+url), Output: os.Stderr})
 	require.NoError(tb, err)
 	tb.Cleanup(child.Kill)

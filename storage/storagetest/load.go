@@ -92,7 +92,8 @@ func Load(tb testing.TB, store *sqlstore.Store, writers int, pause time.Duration
 	for i := range writers {
 		all.Go(func() {
 			for running.Err() == nil {
-				set, began := next(), time.Now()
+				set := next()
+				began := time.Now()
 				if _, err := store.Set(context.WithoutCancel(running), set); !assert.NoError(tb, err) {
 					return
 				}
@@ -101,6 +102,7 @@ func Load(tb testing.TB, store *sqlstore.Store, writers int, pause time.Duration
 			}
 		})
 	}
+
 	stop = func() []time.Duration {
 		cancel()
 		all.Wait()
@@ -116,6 +118,7 @@ func RunJob(tb testing.TB, job func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(tb.Context())
 	var running sync.WaitGroup
 	running.Go(func() { job(ctx) })
+
 	stop = func() {
 		cancel()
 		running.Wait()
@@ -130,8 +133,10 @@ func AwaitSnapshot(tb testing.TB, store *sqldb.DB) {
 	if store.Dialect() != sqldb.CockroachDB {
 		return
 	}
+
 	committed, err := store.Now(tb.Context())
 	require.NoError(tb, err)
+
 	wait.Until(tb, "snapshots include the last commit", func() (caughtUp bool) {
 		require.NoError(tb, store.Snapshot(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Batch.Queue("SELECT now() > $1::TIMESTAMPTZ", committed).QueryRow(func(row pgx.Row) error { return row.Scan(&caughtUp) })
@@ -169,10 +174,13 @@ func ComparePairs(b *testing.B, measure func() []time.Duration, disturb func() (
 			latencies[disturbed] = measure()
 			end()
 		}
-		with, without := latencies[true], latencies[false]
+
+		with := latencies[true]
+		without := latencies[false]
 		p50 = append(p50, float64(with[len(with)/2])/float64(without[len(without)/2]))
 		p99 = append(p99, float64(with[len(with)*99/100])/float64(without[len(without)*99/100]))
 	}
+
 	b.ReportMetric(slices.Sorted(slices.Values(p50))[3], "p50-ratio")
 	b.ReportMetric(slices.Sorted(slices.Values(p99))[3], "p99-ratio")
 }

@@ -76,6 +76,7 @@ func Main(m *testing.M) { os.Exit(Run(m)) }
 func Run(m *testing.M) int {
 	shared = &server{template: "likewise_test_" + random()}
 	code := m.Run()
+
 	if err := errors.Join(shared.runExitCleanups(), shared.stop(), goleak.Find()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -90,6 +91,7 @@ func running(t testing.TB) *server {
 	if shared == nil {
 		t.Fatal(errNoMain)
 	}
+
 	s := shared
 	// The server outlives the first test, so it must not use that test's cancellation.
 	s.start.Do(func() { s.err = s.launch(context.WithoutCancel(t.Context())) })
@@ -114,16 +116,22 @@ func (s *server) launch(ctx context.Context) error {
 func (s *server) launchPostgres(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errNotStarted)
 	defer cancel()
+
 	options := postgres.FromEnvironment()
 	if url := os.Getenv(urlVariable); url != "" {
 		options = postgres.Options{URL: url}
 	}
-	options.Durability, options.MaxConnections, options.CacheInitdb = postgres.Volatile, maxConnections, true
+	options.Durability = postgres.Volatile
+	options.MaxConnections = maxConnections
+	options.CacheInitdb = true
+
 	up, err := postgres.Start(ctx, options)
 	if err != nil {
 		return err
 	}
-	s.pg, s.database = up, up
+	s.pg = up
+	s.database = up
+
 	if err := up.CreateDatabase(ctx, s.template); err != nil {
 		return err
 	}
@@ -138,8 +146,10 @@ func (s *server) stop() error {
 	if s.database == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
+
 	var err error
 	if s.pg != nil {
 		err = errors.Join(s.shared.stop(ctx), s.pg.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
@@ -155,6 +165,7 @@ func migrate(ctx context.Context, url string) error {
 		return err
 	}
 	defer store.Close()
+
 	return store.Migrate(ctx, schema.Spec{Homes: Regions()})
 }
 
@@ -173,11 +184,13 @@ func (s *server) copy(ctx context.Context, template, name string) error {
 		return fmt.Errorf("connecting to the test server: %w", err)
 	}
 	defer conn.Close(ctx) //nolint:errcheck // the statement has finished
+
 	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize() + " TEMPLATE " + pgx.Identifier{template}.Sanitize()
 	var major int
 	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err == nil && major >= 15 {
 		create += " STRATEGY FILE_COPY" // the default since version 15 also writes the whole template to the WAL
 	}
+
 	if _, err := conn.Exec(ctx, create); err != nil {
 		return fmt.Errorf("copying the database %q: %w", template, err)
 	}

@@ -20,12 +20,14 @@ func Standby(t testing.TB) *postgres.Standby {
 	t.Helper()
 	NeedsPostgreSQL(t, "only PostgreSQL has hot standbys")
 	s := running(t)
+
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 	standby, err := s.pg.Standby(ctx, postgres.StandbyOptions{Name: "standby_" + random()})
 	if err != nil {
 		t.Fatalf("starting this test's standby: %v", err)
 	}
+
 	t.Cleanup(func() {
 		ctx, cancel := cleanupContext(t)
 		defer cancel()
@@ -50,6 +52,7 @@ func SharedStandby(t testing.TB) *postgres.Standby {
 	t.Helper()
 	NeedsPostgreSQL(t, "only PostgreSQL has hot standbys")
 	s := running(t)
+
 	s.shared.start.Do(func() {
 		// The standby outlives the first test, so it must not use that test's cancellation.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), startTimeout)

@@ -26,6 +26,7 @@ type template struct {
 func Copy(t testing.TB, name string, prepare func(ctx context.Context, url string) error) string {
 	t.Helper()
 	NeedsPostgreSQL(t, "it copies a database")
+
 	return fresh(t, func(s *server, ctx context.Context, database string) error {
 		from := s.preparedAs(name)
 		from.once.Do(func() { from.err = s.prepare(context.WithoutCancel(ctx), from, prepare) })
@@ -39,6 +40,7 @@ func Copy(t testing.TB, name string, prepare func(ctx context.Context, url strin
 func (s *server) preparedAs(name string) *template {
 	s.prepared.mu.Lock()
 	defer s.prepared.mu.Unlock()
+
 	if s.prepared.ready == nil {
 		s.prepared.ready = map[string]*template{}
 	}
@@ -51,6 +53,7 @@ func (s *server) preparedAs(name string) *template {
 func (s *server) prepare(ctx context.Context, t *template, prepare func(context.Context, string) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	if err := s.pg.CreateDatabase(ctx, t.database); err != nil {
 		return err
 	}
@@ -61,6 +64,7 @@ func (s *server) prepare(ctx context.Context, t *template, prepare func(context.
 func (s *server) dropPrepared(ctx context.Context) error {
 	s.prepared.mu.Lock()
 	defer s.prepared.mu.Unlock()
+
 	var errs []error
 	for _, t := range s.prepared.ready {
 		errs = append(errs, s.pg.DropDatabase(ctx, t.database))

@@ -12,7 +12,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
+func TestWithoutImportTimeImportOverwritesUndo(t *testing.T) {
 	guard.ImportTime = false
 	t.Cleanup(func() { guard.ImportTime = true })
 	db := newDatabase(t)
@@ -22,13 +22,13 @@ func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
 	require.Equal(t, 1, db.number("SELECT reaction FROM reactions WHERE user_id = 'user-0'"))
 }
 
-func TestNegativeContinuedOverwriteLosesClickWithoutFirstStart(t *testing.T) {
+func TestWithoutImportStartContinuedOverwriteLosesClick(t *testing.T) {
 	guard.ImportStart = false
 	t.Cleanup(func() { guard.ImportStart = true })
 	require.Equal(t, storage.Like, continueOverwriteAfterClick(t))
 }
 
-func TestNegativeOlderLineWinsWithoutNewestLine(t *testing.T) {
+func TestWithoutNewestLineOlderLineWins(t *testing.T) {
 	guard.NewestLine = false
 	t.Cleanup(func() { guard.NewestLine = true })
 	require.Equal(t, storage.Like, importInTwoChunks(t, Importer{})[0], "an older like wins against NONE")
