@@ -50,7 +50,8 @@ func (r record) result() Result {
 	if r.RetainedUntil == nil {
 		result.Warning = "the id stays in the database, because old rows are not deleted: check --sweep-rate"
 	} else if r.RetainedUntil.Sub(r.DueAt).Truncate(time.Hour) > 30*24*time.Hour {
-		result.Warning = "the id stays in the database for more than 30 days: check --changes-retention, --tombstone-lifetime and --idempotency-lifetime"
+		result.Warning = "the id stays in the database for more than 30 days: " +
+			"check --changes-retention, --tombstone-lifetime and --idempotency-lifetime"
 	}
 	return result
 }
@@ -89,13 +90,17 @@ func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, lo
 
 // request stores an erasure that the Job leaves alone for the given delay. An incomplete erasure of the same
 // user keeps its earlier due time, so that a user cannot postpone an operator's erasure.
-func request(ctx context.Context, store *sqlstore.Store, user storage.UserID, delay time.Duration, log func(Receipt)) (Receipt, record, error) {
+func request(
+	ctx context.Context, store *sqlstore.Store, user storage.UserID, delay time.Duration, log func(Receipt),
+) (Receipt, record, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
 		return Receipt{}, record{}, err
 	}
+
 	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
 	log(receipt)
+
 	stored, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, true, now, delay.Seconds())
 	if err != nil {
 		return receipt, record{}, errors.Join(storage.ErrOutcomeUnknown, err)
@@ -123,9 +128,13 @@ func requestAgain(ctx context.Context, store *sqlstore.Store, receipt Receipt, u
 // erasure whose user id stays longest.
 func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (incomplete int, last Result, err error) {
 	records, err := readRecords(ctx, store, "erasure_read", sqldb.Column(receipts, func(r Receipt) string { return r.hash }))
-	if err == nil && len(records) < len(receipts) {
-		err = errors.New("the erasure is no longer stored, as after a restore: request it again")
+	if err != nil {
+		return 0, Result{}, err
 	}
+	if len(records) < len(receipts) {
+		return 0, Result{}, errors.New("the erasure is no longer stored, as after a restore: request it again")
+	}
+
 	for i, r := range records {
 		if r.User != "" {
 			incomplete++
@@ -134,7 +143,7 @@ func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (i
 			last = r.result()
 		}
 	}
-	return incomplete, last, err
+	return incomplete, last, nil
 }
 
 // Cutoffs returns the time of the last erasure for each of the users who has one.
@@ -142,6 +151,7 @@ func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID)
 	if found, err := readRecords(ctx, store, "erasure_find_any"); len(found) == 0 {
 		return nil, err // if no user was ever erased, the ids need no hashing
 	}
+
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return nil, err
@@ -150,10 +160,15 @@ func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID)
 	for _, user := range users {
 		byHash[key.hash(user)] = user
 	}
+
 	records, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(byHash)))
+	if err != nil {
+		return nil, err
+	}
+
 	cutoffs := map[storage.UserID]time.Time{}
 	for _, r := range records {
 		cutoffs[byHash[r.Hash]] = r.Cutoff
 	}
-	return cutoffs, err
+	return cutoffs, nil
 }

@@ -54,17 +54,20 @@ func (j *Job) pass(ctx context.Context) error {
 	if len(pending) == 0 {
 		return sqldb.ReportedIfDown(err)
 	}
+
 	store := j.eraser.Store
 	key, _, failed := readKey(ctx, store)
 	if failed != nil {
 		return failed
 	}
+
 	identity := store.Identity()
 	bounded, cancel := context.WithTimeout(ctx, time.Minute) // WaitForWriters retries until its context ends
 	defer cancel()
 	if err := store.WaitForWriters(bounded); err != nil {
 		return err
 	}
+
 	for _, r := range pending {
 		j.audit.Info("erasing a user", zap.Stringer("receipt", Receipt{key.id(), r.Hash, r.Cutoff}))
 		if err := j.finish(ctx, r, identity); !errors.Is(err, errOutdated) {
@@ -79,6 +82,7 @@ func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 	if j.active() {
 		pending, err = readRecords(ctx, j.eraser.Store, "erasure_list_pending")
 	}
+
 	if len(pending) > 0 {
 		j.age.Set(j.eraser.Store.Clock().Now().Sub(pending[0].DueAt).Seconds())
 	} else if err == nil {
@@ -103,14 +107,17 @@ func (j *Job) finish(ctx context.Context, r record, identity string) error {
 	err := j.eraser.undo(ctx, r, func() error {
 		storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 		began = time.Now()
+
 		current, err := readRecords(ctx, j.eraser.Store, "erasure_read", []string{r.Hash})
 		if len(current) == 0 || current[0].User == "" || current[0].UndoAll != r.UndoAll || !current[0].DueAt.Equal(r.DueAt) {
 			return cmp.Or(err, errOutdated)
 		}
 		return nil
 	})
-	if err == nil {
-		_, err = j.eraser.complete(ctx, r, identity)
+	if err != nil {
+		return err
 	}
+
+	_, err = j.eraser.complete(ctx, r, identity)
 	return err
 }

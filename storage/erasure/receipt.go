@@ -40,10 +40,12 @@ func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (re
 	if err != nil {
 		return nil, nil, err
 	}
+
 	pattern := regexp.MustCompile(receiptPrefix + key.id() + `(?:_([0-9a-f]{32})_([0-9T:.-]+Z))?`)
 	latest := map[string]Receipt{}
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 64<<20)
+
 	for number := 1; lines.Scan(); number++ {
 		for _, match := range pattern.FindAllStringSubmatch(lines.Text(), -1) {
 			if cutoff, err := time.Parse(time.RFC3339Nano, match[2]); err != nil || cutoff.After(now) {
@@ -53,6 +55,7 @@ func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (re
 			}
 		}
 	}
+
 	return slices.Collect(maps.Values(latest)), damaged, lines.Err()
 }
 
@@ -64,31 +67,42 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 	if err != nil {
 		return 0, err
 	}
-	lost, users := map[string]Receipt{}, map[string]storage.UserID{}
+
+	lost := map[string]Receipt{}
 	for _, receipt := range receipts {
 		lost[receipt.hash] = receipt
 	}
 	stored, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(lost)))
+	if err != nil {
+		return 0, err
+	}
 	for _, r := range stored {
 		if !r.Cutoff.Before(lost[r.Hash].Cutoff) {
 			delete(lost, r.Hash)
 		}
 	}
-	if err != nil || len(lost) == 0 {
-		return 0, err
+	if len(lost) == 0 {
+		return 0, nil
 	}
+
+	users := map[string]storage.UserID{}
 	err = scanUsers(ctx, store, func(user storage.UserID) {
+
 		if receipt, ok := lost[key.hash(user)]; ok {
 			users[receipt.hash] = user
 		}
 		progress()
 	})
+	if err != nil {
+		return len(users), err
+	}
+
 	for hash, receipt := range lost {
-		if err == nil {
-			err = requestAgain(ctx, store, receipt, users[hash])
+		if err := requestAgain(ctx, store, receipt, users[hash]); err != nil {
+			return len(users), err
 		}
 	}
-	return len(users), err
+	return len(users), nil
 }
 
 // scanUsers visits the user id of every reaction, tombstone, change and idempotency record.
@@ -103,6 +117,7 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 			return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
 		}, func(r row) error { visit(r.User); return nil })
 	}
+
 	if err := scan("erasure_scan_changes", func(r row) any { return r.Offset }); err != nil {
 		return err
 	}

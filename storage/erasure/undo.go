@@ -37,6 +37,7 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 	if err != nil {
 		return Result{}, err
 	}
+
 	identity := e.Store.Identity()
 	if err = e.Store.WaitForWriters(ctx); err == nil {
 		err = e.undo(ctx, r, func() error { return nil })
@@ -57,6 +58,7 @@ func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error 
 	if !r.UndoAll {
 		before = r.Cutoff
 	}
+
 	undo := Undo{Store: e.Store, User: r.User, Cause: storage.CauseErasure}
 	_, err := undo.remove(ctx, before, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
 	return err
@@ -76,12 +78,16 @@ type Undone struct {
 	Left    int `json:"left"` // the user's reactions afterwards, including those made meanwhile; unknown after an error
 }
 
+// PrepareFunc receives a chunk of a user's reactions, and returns the reactions to undo.
+type PrepareFunc func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)
+
 // Run lists the user's reactions in chunks, and passes each chunk to prepare. It then undoes the reactions that
 // prepare returns, each at its listed version. It stops at the first error. Last, it counts the remaining reactions.
-func (u Undo) Run(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (sum Undone, err error) {
+func (u Undo) Run(ctx context.Context, prepare PrepareFunc) (sum Undone, err error) {
 	if sum.Removed, err = u.remove(ctx, time.Time{}, prepare); err != nil {
 		return sum, err
 	}
+
 	err = sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		return u.Store.ListByUser(ctx, u.User, after, undoChunk)
 	}, func(sqlstore.ListEntry) error { sum.Left++; return nil })
@@ -89,7 +95,7 @@ func (u Undo) Run(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) 
 }
 
 // remove is like Run, but does not count the remaining reactions. If before is not zero, remove undoes only older reactions.
-func (u Undo) remove(ctx context.Context, before time.Time, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (removed int, _ error) {
+func (u Undo) remove(ctx context.Context, before time.Time, prepare PrepareFunc) (removed int, _ error) {
 	last := sqlstore.ListEntry{UpdatedAt: before}
 	for {
 		chunk, err := u.Store.ListByUser(ctx, u.User, last, undoChunk)
@@ -97,10 +103,12 @@ func (u Undo) remove(ctx context.Context, before time.Time, prepare func(chunk [
 			return removed, err
 		}
 		last = chunk[len(chunk)-1]
+
 		selected, err := prepare(chunk)
 		if err != nil {
 			return removed, err
 		}
+
 		undos := sqldb.Column(selected, func(e sqlstore.ListEntry) storage.Set {
 			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: u.Cause}
 		})
@@ -124,12 +132,14 @@ func (e Eraser) complete(ctx context.Context, r record, identity string) (record
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
 			return err
 		}
-		tx.Queue("erasure_complete", r.Hash, r.DueAt, r.Cutoff, e.Retention.Seconds()).Query(sqldb.AppendTo(&updated, pgx.RowToStructByPos[record]))
+		tx.Queue("erasure_complete", r.Hash, r.DueAt, r.Cutoff, e.Retention.Seconds()).
+			Query(sqldb.AppendTo(&updated, pgx.RowToStructByPos[record]))
 		return nil
 	})
 	if err != nil {
 		return r, err
 	}
+
 	if len(updated) == 0 {
 		return r, errors.New("the database was restarted or restored during the erasure")
 	}

@@ -64,8 +64,10 @@ func (c VideoCleanup) pass(ctx context.Context) (failed error) {
 		if err != nil || len(videos) == 0 {
 			return cmp.Or(failed, sqldb.ReportedIfDown(err))
 		}
+
 		for _, v := range videos {
-			if after = v.ID; !v.Due {
+			after = v.ID
+			if !v.Due {
 				continue
 			}
 			if err := c.cleanVideo(ctx, v); err != nil && !errors.Is(err, storage.ErrRestored) {
@@ -83,11 +85,13 @@ func (c VideoCleanup) cleanVideo(ctx context.Context, v deletedVideo) error {
 		}
 		return nil
 	})
+
 	if len(slots) > 0 {
 		c.Log.Info("removing the reactions of a deleted video", zap.String("video_id", string(v.ID)))
 	}
 	for _, slot := range slots {
-		if err = cmp.Or(c.cleanSlot(ctx, v, slot), err); errors.Is(err, storage.ErrRestored) {
+		err = cmp.Or(c.cleanSlot(ctx, v, slot), err)
+		if errors.Is(err, storage.ErrRestored) {
 			break
 		}
 	}
@@ -99,24 +103,31 @@ func (c VideoCleanup) cleanSlot(ctx context.Context, v deletedVideo, slot storag
 		User     storage.UserID
 		Reaction storage.Reaction
 	}
+
 	var after storage.UserID
 	for {
 		rows, err := sqldb.Collect(ctx, c.Store.Snapshot, pgx.RowToStructByPos[row], "cleanup_list_reactions", slot, v.ID, after, cleanupChunk)
 		if err != nil {
 			return err
 		}
+
 		var removals errgroup.Group
 		pause := pausePerRemoval // also for a chunk of tombstones
 		for _, r := range rows {
-			if after = r.User; r.Reaction == storage.None {
+			after = r.User
+			if r.Reaction == storage.None {
 				continue
 			}
+
 			pause += pausePerRemoval
 			removals.Go(func() error {
-				_, err := c.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: r.User, Desired: storage.None, DeletedGeneration: v.Generation, Cause: storage.CauseCleanup})
+				_, err := c.Store.Set(ctx, storage.Set{
+					Slot: slot, Video: v.ID, User: r.User, Desired: storage.None, DeletedGeneration: v.Generation, Cause: storage.CauseCleanup,
+				})
 				return err
 			})
 		}
+
 		storage.Sleep(ctx, pause)
 		if err := removals.Wait(); err != nil || len(rows) < cleanupChunk {
 			return err

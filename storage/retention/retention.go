@@ -108,13 +108,21 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 		lag: metrics.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "likewise_retention_lag_seconds", Help: "How long the oldest row in this node's slots was overdue, before the last pass.",
 		}, []string{"table"}),
-		deleted:      metrics.NewCounterVec(prometheus.CounterOpts{Name: "likewise_retention_deleted_total", Help: "Rows that this node has deleted."}, []string{"table"}),
-		failures:     metrics.NewCounter(prometheus.CounterOpts{Name: "likewise_retention_failures_total", Help: "Passes of the sweeper that had an error."}),
-		batchSeconds: metrics.NewHistogram(prometheus.HistogramOpts{Name: "likewise_retention_batch_seconds", Help: "Duration of one transaction of the sweeper."}),
+		deleted: metrics.NewCounterVec(prometheus.CounterOpts{
+			Name: "likewise_retention_deleted_total", Help: "Rows that this node has deleted.",
+		}, []string{"table"}),
+		failures: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_retention_failures_total", Help: "Passes of the sweeper that had an error.",
+		}),
+		batchSeconds: metrics.NewHistogram(prometheus.HistogramOpts{
+			Name: "likewise_retention_batch_seconds", Help: "Duration of one transaction of the sweeper.",
+		}),
 	}
+
 	if store.Dialect() == sqldb.PostgreSQL { // CockroachDB deletes these records by row-level TTL
 		s.tables = append(s.tables, table{name: "idempotency", relation: "idempotency", lifetime: cfg.Idempotency, batch: 1000})
 	}
+
 	for i, t := range s.tables {
 		s.tables[i].batch = min(t.batch, int64(cfg.Rate))
 		s.lag.WithLabelValues(t.name)
@@ -126,15 +134,20 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 // Run deletes expired rows until ctx ends.
 func (s *Sweeper) Run(ctx context.Context) {
 	interval := max(time.Second, min(30*time.Second, s.cfg.Changes/10, s.cfg.Tombstones/10))
-	failures := failurelog.New(s.cfg.Log, "deleting old rows failed: expired rows use disk space until an automatic retry succeeds", "deleting old rows works again")
+	failures := failurelog.New(s.cfg.Log,
+		"deleting old rows failed: expired rows use disk space until an automatic retry succeeds", "deleting old rows works again")
+
 	for ctx.Err() == nil {
 		more, err := s.pass(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if failures.Record(err); err != nil {
+
+		failures.Record(err)
+		if err != nil {
 			s.failures.Inc()
 		}
+
 		if !more {
 			storage.Sleep(ctx, interval)
 		}
@@ -146,11 +159,14 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	idle := true
 	for _, t := range s.tables {
 		slots, err := s.findOverdue(ctx, t)
-		idle = idle && len(slots) == 0
-		if err == nil {
-			slots, err = s.sweepSlots(ctx, t, slots)
-			more = more || len(slots) > 0
+		if err != nil {
+			failed = cmp.Or(failed, err)
+			continue
 		}
+		idle = idle && len(slots) == 0
+
+		left, err := s.sweepSlots(ctx, t, slots)
+		more = more || len(left) > 0
 		failed = cmp.Or(failed, err)
 	}
 
@@ -166,16 +182,21 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 
 // sweepSlots deletes batches of expired rows from the slots, round-robin. It starts no new round after
 // a time limit, and returns the slots that may have more expired rows.
-func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (left []oldestRow, failed error) {
+func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (_ []oldestRow, failed error) {
 	for began := time.Now(); len(slots) > 0 && time.Since(began) < maxTurn; {
-		slots = slices.DeleteFunc(slots, func(oldest oldestRow) bool {
-			n, err := s.deleteBatch(ctx, t, oldest.Slot, oldest.Head)
+		var unfinished []oldestRow
+		for _, oldest := range slots {
+			deleted, err := s.deleteBatch(ctx, t, oldest.Slot, oldest.Head)
 			if err != nil { // one locked slot must not stop the others
 				failed = fmt.Errorf("%s of slot %d: %w", t.name, oldest.Slot, err)
 			}
-			s.pause(ctx, n)
-			return n < t.batch
-		})
+			if deleted >= t.batch {
+				unfinished = append(unfinished, oldest)
+			}
+
+			s.pause(ctx, deleted)
+		}
+		slots = unfinished
 	}
 	return slots, failed
 }
@@ -195,6 +216,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 		if err != nil {
 			return err
 		}
+
 		for _, b := range all {
 			var start any = b.From
 			if t.isLog {
@@ -202,6 +224,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 			}
 			tx.Queue("retention_oldest_"+t.name, b.Slot, start, t.keep.Seconds()).Query(sqldb.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
 		}
+
 		if s.store.Dialect() == sqldb.PostgreSQL {
 			tx.Queue("retention_estimate_rows", t.relation).Query(sqldb.AppendTo(&estimates, pgx.RowTo[float64]))
 		}
@@ -210,12 +233,15 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 	if err != nil {
 		return nil, fmt.Errorf("find old %s: %w", t.name, err)
 	}
+
 	var age float64
 	for _, row := range oldest {
-		if age = max(age, t.lifetime.Seconds()+row.Overdue); row.Overdue >= 0 {
+		age = max(age, t.lifetime.Seconds()+row.Overdue)
+		if row.Overdue >= 0 {
 			slots = append(slots, row)
 		}
 	}
+
 	s.age.WithLabelValues(t.name).Set(age)
 	s.lag.WithLabelValues(t.name).Set(max(0, age-t.lifetime.Seconds()))
 	if len(estimates) > 0 {
@@ -231,21 +257,25 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 // projector needs no change before head.
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, head int64) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
+
 	err = s.store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		found, err := t.readBounds(ctx, tx, []storage.Slot{slot})
 		if err != nil || len(found) == 0 {
 			return err
 		}
+
 		b := found[0]
 		args := []any{slot, b.From, b.Until, t.batch}
 		if t.isLog {
 			var end int64
-			tx.Queue("retention_find_batch_end", slot, b.FirstOffset, min(b.EndOffset, head), b.Until, t.batch).QueryRow(func(row pgx.Row) error { return row.Scan(&end) })
+			tx.Queue("retention_find_batch_end", slot, b.FirstOffset, min(b.EndOffset, head), b.Until, t.batch).
+				QueryRow(func(row pgx.Row) error { return row.Scan(&end) })
 			if err := tx.Flush(ctx); err != nil {
 				return err
 			}
 			args = []any{slot, b.FirstOffset, end}
 		}
+
 		if t.locksHead { // block the slot's writes, so that no row vanishes between a write's read and its update
 			tx.Queue("lock_heads", []storage.Slot{slot})
 		}
@@ -255,6 +285,7 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, h
 	if err != nil {
 		return 0, err
 	}
+
 	s.deleted.WithLabelValues(t.name).Add(float64(n))
 	return n, nil
 }
