@@ -10,14 +10,6 @@ import (
 	"likewise/proto/openapi"
 )
 
-func TestUnknownPathErrorNamesTheValidPaths(t *testing.T) {
-	t.Parallel()
-	got := newTestGateway().do(get("/nowhere"))
-	requireProblem(t, got, http.StatusNotFound)
-	require.Contains(t, got.json["detail"], "/openapi.yaml")
-	require.Contains(t, got.json["detail"], "/likewise.v1.ReactionService/")
-}
-
 func TestPagesAcceptOnlyGETAndHEAD(t *testing.T) {
 	t.Parallel()
 	g := newTestGateway(func(cfg *Config) { cfg.IndexPage = []byte("<p>index") })

@@ -113,6 +113,7 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"query is not UTF-8":  {get(countsPath + "?consistencyToken=%ff"), 400, "the query is malformed"},
 		"invalid timeout":     {put(likeBody).with(timeoutHeader, "NaN"), 400, timeoutHeader},
 		"wrong method":        {post(reactionPath, likeBody), 405, "this path accepts DELETE, GET, PUT, HEAD, OPTIONS"},
+		"unknown path":        {get("/nowhere"), 404, "/likewise.v1.ReactionService/<Method>, and REST is under /v1/ (see /openapi.yaml)"},
 
 		"form":                {put("reaction=LIKE").with("Content-Type", "application/x-www-form-urlencoded"), 415, "application/json"},
 		"other charset":       {put(likeBody).with("Content-Type", "application/json; charset=latin1"), 415, "application/json"},

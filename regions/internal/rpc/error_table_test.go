@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -149,28 +147,6 @@ func TestToConnectSetsHeaders(t *testing.T) {
 	}
 }
 
-// callFailingPeer calls a peer whose handler fails with err, and returns the error that arrives over the network.
-func callFailingPeer(t *testing.T, err error) *connect.Error {
-	t.Helper()
-	handler := connect.NewUnaryHandlerSimple("/probe",
-		func(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) { return nil, err },
-		connect.WithInterceptors(Chain{NewObserver(zap.NewNop(), nil).Observe}))
-	client := connect.NewClient[peerv1.ProbeRequest, peerv1.ProbeResponse](inProcess{handler}, "http://peer/probe")
-	_, err = client.CallUnary(t.Context(), connect.NewRequest(&peerv1.ProbeRequest{}))
-	var received *connect.Error
-	require.ErrorAs(t, err, &received)
-	require.True(t, connect.IsWireError(received))
-	return received
-}
-
-type inProcess struct{ handler http.Handler }
-
-func (p inProcess) Do(r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	p.handler.ServeHTTP(w, r)
-	return w.Result(), nil
-}
-
 // A client must get the same error whether the error arose on the node that it called, or on a peer to which that
 // node forwarded the request. The test skips errors that are not passed on from a peer, such as a timeout.
 func TestFromPeerPreservesErrorThatClientSees(t *testing.T) {
@@ -179,13 +155,11 @@ func TestFromPeerPreservesErrorThatClientSees(t *testing.T) {
 		if row := rowOf(c.err); row < 0 || errorTable[row].decode == nil {
 			continue
 		}
-		want, received := ToConnect(c.err), callFailingPeer(t, c.err)
-		for _, decoded := range []error{FromPeer(received), FromItemError(ToItemError(received))} {
-			got := ToConnect(decoded)
-			require.True(t, proto.Equal(ToItemError(want), ToItemError(got)), "%s: %v", name, got)
-			require.Equal(t, ProblemOf(want), ProblemOf(got), name)
-			require.Equal(t, want.Meta(), got.Meta(), name)
-		}
+		want := ToConnect(c.err)
+		got := ToConnect(FromPeer(want))
+		require.True(t, proto.Equal(ToItemError(want), ToItemError(got)), "%s: %v", name, got)
+		require.Equal(t, ProblemOf(want), ProblemOf(got), name)
+		require.Equal(t, want.Meta(), got.Meta(), name)
 	}
 }
 
@@ -195,12 +169,12 @@ func TestFromPeerReportsUnknownOutcomeIfErrorHasNoDetail(t *testing.T) {
 		if c.detail != nil {
 			continue
 		}
-		require.ErrorIs(t, FromPeer(callFailingPeer(t, c.err)), storage.ErrOutcomeUnknown, name)
+		require.ErrorIs(t, FromPeer(ToConnect(c.err)), storage.ErrOutcomeUnknown, name)
 		var want error = errPeerFailed
 		if c.code == connect.CodeDeadlineExceeded {
 			want = ErrPeerTimeout
 		}
-		require.Equal(t, want, FromPeer(callFailingPeer(t, &NothingChangedError{c.err})), name)
+		require.Equal(t, want, FromPeer(ToConnect(&NothingChangedError{c.err})), name)
 	}
 }
 

@@ -26,34 +26,24 @@ var (
 // FromPeer is the inverse of ToConnect: it turns a peer's error reply back into a domain error. It recognizes the
 // error by its protobuf detail. A reply without a known detail, such as a panic's, becomes storage.ErrOutcomeUnknown.
 func FromPeer(public *connect.Error) error {
-	for _, encoded := range public.Details() {
-		if detail, err := encoded.Value(); err == nil { // fails for a type from a newer release
-			if decoded := decodeDetail(public.Code(), public.Message(), detail); decoded != nil {
-				return decoded
-			}
-		}
-	}
-	return unexplained(public.Code())
+	return FromItemError(ToItemError(public))
 }
 
 // FromItemError is FromPeer for one item of a batch.
 func FromItemError(item *likewisev1.ItemError) error {
 	var code connect.Code
-	if code.UnmarshalText([]byte(item.GetCode())) != nil {
+	if err := code.UnmarshalText([]byte(item.GetCode())); err != nil {
 		code = connect.CodeUnknown // a code from a newer release
 	}
 
 	for _, encoded := range item.GetDetails() {
-		if detail, err := encoded.UnmarshalNew(); err == nil {
+		if detail, err := encoded.UnmarshalNew(); err == nil { // fails for a type from a newer release
 			if decoded := decodeDetail(code, item.GetMessage(), detail); decoded != nil {
 				return decoded
 			}
 		}
 	}
-	return unexplained(code)
-}
 
-func unexplained(code connect.Code) error {
 	return fmt.Errorf("%w: the peer replied with the code %s", storage.ErrOutcomeUnknown, code)
 }
 
