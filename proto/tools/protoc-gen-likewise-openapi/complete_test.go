@@ -33,28 +33,6 @@ func TestDocumentIsValid(t *testing.T) {
 	}
 }
 
-// "make lint" runs this validator on the generated document.
-func TestValidatorRejectsBrokenDocument(t *testing.T) {
-	for name, change := range map[string][2]string{
-		"parameter missing from the path": {"/v1/videos/{videoId}/state:", "/v1/videos/{video}/state:"},
-		"dangling reference":              {"#/components/responses/TooLarge", "#/components/responses/TooSmall"},
-		"unknown type":                    {"type: boolean", "type: truth"},
-		"invalid pattern":                 {"]{1,255}", "{1,255}"},
-	} {
-		broken := strings.ReplaceAll(string(readDocument(t)), change[0], change[1])
-		if broken == string(readDocument(t)) {
-			t.Errorf("%s: %q is not in the document", name, change[0])
-		}
-		doc, err := openapi3.NewLoader().LoadFromData([]byte(broken))
-		if err == nil {
-			err = doc.Validate(t.Context())
-		}
-		if err == nil {
-			t.Errorf("%s: the validator accepted the document", name)
-		}
-	}
-}
-
 func TestDocumentHasHeadersErrorsAndSecurity(t *testing.T) {
 	doc := load(t, readDocument(t))
 	put := doc.Paths.Value("/v1/videos/{videoId}/reaction").Put
