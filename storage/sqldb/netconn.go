@@ -58,7 +58,7 @@ type netDialer struct {
 var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
 
 // errLoginWait means that a new connection timed out while it waited for other logins to finish.
-var errLoginWait = fmt.Errorf("%d: too many concurrent logins", context.DeadlineExceeded)
+var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
 
 // installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
 // with the host's name and port.
