@@ -136,7 +136,6 @@ func readVersion(ctx context.Context, address string) (string, error) {
 		keep = 3
 	}
 	return strings.Join(words[:min(keep, len(words))], " "), nil
-
 }
 
 func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) error {

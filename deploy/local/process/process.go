@@ -164,7 +164,6 @@ func (p *Process) AwaitReady(ctx context.Context, check func() error) error {
 		}
 		return last == nil, nil
 	})
-
 	if err != nil && ctx.Err() != nil {
 		return errors.Join(err, last)
 	}
