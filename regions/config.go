@@ -9,11 +9,11 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/creasty/defaults"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
-	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
@@ -45,75 +45,67 @@ type (
 	Hop = peer.Hop
 )
 
-// Config configures a Server. A duration or size of zero selects the default.
+// Config configures a Server. A field with the tag "help" is a flag of "likewise serve".
+// A zero field takes the value of its tag "default", except in HTTP and Limits, where zero turns a feature off.
 type Config struct {
-	// Node is this node's name in the routing map. Required.
-	Node string
-	// Region is the region in which this node runs. Required.
-	Region routing.Region
+	Node string `name:"name" placeholder:"NAME" group:"Node:" help:"Name this node. Keep the name unique, and the same after a restart. Default: the host name."`
 
-	// Listen is the host:port for users. Port 0 selects a free port. Default 127.0.0.1:8080.
-	Listen string
+	// Region is the region in which this node runs. Required.
+	Region routing.Region `kong:"-"`
+
+	Listen string `default:"127.0.0.1:8080" placeholder:"ADDR" help:"Serve clients here."`
+
 	// Listener, if set, is the listener for users, and the field Listen is then ignored. Create the listener with the
 	// function [Listen]. The Server closes the listener.
-	Listener net.Listener
+	Listener net.Listener `kong:"-"`
+
 	// OpsListener is the listener for operators. The Server closes it. Only this listener serves metrics,
 	// profiles, reflection, Health/Watch, AdminService and ChangeService. If it is nil, the node serves none of them.
-	OpsListener net.Listener
+	OpsListener net.Listener `kong:"-"`
+
 	// HTTP configures CORS, HTTP caching and TLS.
-	HTTP HTTPConfig
+	HTTP HTTPConfig `kong:"embed" default:"-"`
+
 	// Peers configures the calls between nodes. If it is nil, this node runs alone.
-	Peers *PeersConfig
+	Peers *PeersConfig `kong:"-" default:"-"`
+
 	// Counts configures the count cache.
-	Counts CountsConfig
+	Counts CountsConfig `kong:"embed"`
 
 	// Auth configures how the node verifies the authentication tokens of clients.
-	Auth auth.Config
-	// PrivateCounts makes the node reject count reads that carry no authentication token.
-	PrivateCounts bool
-	// Dislikes says whether users may dislike, and which callers get the number of dislikes. Default: public.
-	Dislikes likewisev1.DislikeMode
-	// VideoIDs is a regular expression. Clients can like or dislike a video only if its whole id matches. An empty
-	// string allows every id.
-	VideoIDs string
+	Auth auth.Config `kong:"embed"`
+
+	PrivateCounts bool   `group:"Tokens:" help:"Require a token to read counts."`
+	Dislikes      string `default:"public" enum:"public,hidden,off" placeholder:"MODE" group:"Tokens:" help:"Make dislikes public, hidden (only the service and admin scopes get their number) or off (hidden, and new ones are refused)."`
+	VideoIDs      string `name:"video-ids" placeholder:"REGEXP" group:"Limits:" help:"Accept likes and dislikes only if the whole video id matches this regular expression. Default: every id."`
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
 	// node limits no reads by address. It limits visitors' new tokens, writes and erasures by the connection's address.
-	TrustedProxies limits.Proxies
-	// Limits sets the limits of each client. The zero value sets no limit.
-	Limits limits.Config
-	// WatchStreams limits the open WatchCounts streams of the whole node (default 20,000). WatchStreamsPerClient limits
-	// the open streams of one client (default 100).
-	WatchStreams, WatchStreamsPerClient int
+	TrustedProxies limits.Proxies `kong:"-"`
 
-	// Deadline is the timeout of a call whose client sets no deadline. Default 5 s.
-	Deadline time.Duration
-	// MaxDeadline is the longest timeout that a client can set. Default 30 s.
-	MaxDeadline time.Duration
-	// IdleTimeout is how long a client's idle connection stays open. Default 11 minutes,
-	// because load balancers reuse idle connections for up to 10 minutes.
-	IdleTimeout time.Duration
-	// DrainTimeout is how long Run waits for calls in flight after its context has ended. Default 10 s.
-	DrainTimeout time.Duration
+	// Limits sets the limits of each client. The zero value sets no limit.
+	Limits limits.Config `kong:"embed" default:"-"`
+
+	WatchStreams          int           `default:"20000" max:"1000000" placeholder:"N" group:"Limits:" help:"Keep at most this many streams of live counts open."`
+	WatchStreamsPerClient int           `default:"100" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each client this many streams. A stream counts once for every 20 videos."`
+	Deadline              time.Duration `default:"5s" placeholder:"DURATION" group:"HTTP:" help:"End a call after this time, unless the client sets a deadline."`
+	MaxDeadline           time.Duration `default:"30s" placeholder:"DURATION" group:"HTTP:" help:"Shorten a client's deadline to this time."`
+
+	// The default of IdleTimeout is long, because load balancers reuse idle connections for up to 10 minutes.
+	IdleTimeout time.Duration `default:"11m" placeholder:"DURATION" group:"HTTP:" help:"Close idle connections after this time. Keep it above the load balancer's idle timeout."`
+
+	// DrainTimeout is how long Run waits for calls in flight after its context has ended.
+	DrainTimeout time.Duration `default:"10s" placeholder:"DURATION" group:"HTTP:" help:"After --drain-delay, wait this long for calls in flight and their commits."`
 
 	// ReportHops adds HopHeader to the replies of writes. It reveals node names, so only the demo sets it.
-	ReportHops bool
-}
-
-func (c Config) withDefaults() Config {
-	c.Listen = cmp.Or(c.Listen, "127.0.0.1:8080")
-	c.Dislikes = cmp.Or(c.Dislikes, likewisev1.DislikeMode_DISLIKES_PUBLIC)
-	c.Deadline = cmp.Or(c.Deadline, 5*time.Second)
-	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
-	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)
-	c.DrainTimeout = cmp.Or(c.DrainTimeout, 10*time.Second)
-	return c
+	ReportHops bool `kong:"-"`
 }
 
 // Validate reports every invalid setting, in lines of the form "--flag: problem". An operator reads the error, so it
-// names the flags of "likewise serve". A setting without a flag has the name of its field.
+// names the flags of "likewise serve".
 func (c Config) Validate() error {
-	c = c.withDefaults()
+	defaults.MustSet(&c)
+
 	var errs []error
 	if c.Node == "" {
 		errs = append(errs, errors.New("--name: give this node a name"))
@@ -130,22 +122,13 @@ func (c Config) Validate() error {
 	if c.MaxDeadline < c.Deadline {
 		errs = append(errs, fmt.Errorf("--max-deadline: want at least --deadline (%s), have %s", c.Deadline, c.MaxDeadline))
 	}
+
 	return errors.Join(append(errs,
-		positive("--deadline", c.Deadline),
-		positive("--idle-timeout", c.IdleTimeout),
-		positive("--drain-timeout", c.DrainTimeout),
 		c.HTTP.validate(),
 		c.Auth.Validate(),
 		c.Counts.Validate(),
 		c.Peers.Validate(),
 	)...)
-}
-
-func positive(field string, d time.Duration) error {
-	if d > 0 {
-		return nil
-	}
-	return fmt.Errorf("%s: want more than 0, have %s", field, d)
 }
 
 // Deps holds the dependencies of a Server. The Server closes none of them.

@@ -26,12 +26,12 @@ import (
 )
 
 const (
-	dislikesPublic = likewisev1.DislikeMode_DISLIKES_PUBLIC
-	dislikesHidden = likewisev1.DislikeMode_DISLIKES_HIDDEN
-	dislikesOff    = likewisev1.DislikeMode_DISLIKES_OFF
+	dislikesPublic = "public"
+	dislikesHidden = "hidden"
+	dislikesOff    = "off"
 )
 
-func withDislikes(mode likewisev1.DislikeMode) nodeOption {
+func withDislikes(mode string) nodeOption {
 	return func(cfg *Config, _ *Deps) { cfg.Dislikes = mode }
 }
 
@@ -99,7 +99,7 @@ type recordedReply struct {
 
 // recordPublicCalls makes every public call on a new node. Other users set the reaction others, once before the calls
 // and once during each stream. Time is fake, so two runs with equal arguments record equal bytes.
-func recordPublicCalls(t *testing.T, mode likewisev1.DislikeMode, claims *auth.Claims, others storage.Reaction) (replies []recordedReply) {
+func recordPublicCalls(t *testing.T, mode string, claims *auth.Claims, others storage.Reaction) (replies []recordedReply) {
 	t.Helper()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", cacheForOneSecond, withDislikes(mode), func(cfg *Config, deps *Deps) {
@@ -159,7 +159,7 @@ func (n *node) record(t *testing.T, transport *http.Transport, r rawRequest) rec
 func TestDislikesReachOnlyPermittedCallersOnEveryRoute(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		mode         likewisev1.DislikeMode
+		mode         string
 		claims       *auth.Claims
 		seesDislikes bool
 	}{

@@ -27,11 +27,14 @@ const (
 func (s *Server) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.DrainTimeout, graceful.ErrTimeout)
 	defer cancel()
+
 	s.FailHealthChecks()
 	defer time.AfterFunc(streamGrace, s.endStreams).Stop()
+
 	var peers errgroup.Group
 	peers.Go(func() error { return s.drainPeers(ctx) })
 	err := errors.Join(shutdown(ctx, s.publicServer, "users"), peers.Wait())
+
 	return errors.Join(err, shutdown(ctx, s.opsServer, "operators"))
 }
 
@@ -41,10 +44,12 @@ func (s *Server) drainPeers(ctx context.Context) error {
 	if s.deps.AnnounceLeaving != nil {
 		announceCtx, cancel := context.WithTimeout(ctx, min(announceTimeout, s.cfg.DrainTimeout/2))
 		defer cancel()
+
 		if err := s.deps.AnnounceLeaving(announceCtx); err != nil {
 			s.deps.Log.Warn("cannot announce that this node is leaving; other nodes will detect it later", zap.Error(err))
 		}
 	}
+
 	s.router.StartDraining()
 	return shutdown(ctx, s.peerServer, "other nodes")
 }
@@ -55,6 +60,7 @@ func shutdown(ctx context.Context, server *graceful.Server, callers string) erro
 	if server == nil {
 		return nil
 	}
+
 	if err := server.Shutdown(ctx); err != nil {
 		return fmt.Errorf("finish calls of %s: %w", callers, err)
 	}

@@ -22,10 +22,17 @@ func finalResponse() []byte {
 	err := rpc.NewError(rpc.ProblemUnavailable, "this node is shutting down and did not start the call, nothing was changed; try another node",
 		&likewisev1.RetryAfter{Delay: durationpb.New(storage.RetryAfter)})
 	_ = connect.NewErrorWriter().Write(recorder, request, err) // writing to memory cannot fail
+
 	response := http.Response{
-		StatusCode: http.StatusRequestTimeout, ProtoMajor: 1, ProtoMinor: 1, Header: recorder.header, Close: true,
-		Body: io.NopCloser(&recorder.Buffer), ContentLength: int64(recorder.Len()),
+		StatusCode:    http.StatusRequestTimeout,
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        recorder.header,
+		Close:         true,
+		Body:          io.NopCloser(&recorder.Buffer),
+		ContentLength: int64(recorder.Len()),
 	}
+
 	var wire bytes.Buffer
 	_ = response.Write(&wire)
 	return wire.Bytes()

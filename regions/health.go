@@ -38,6 +38,7 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "draining", http.StatusServiceUnavailable)
 		return
 	}
+
 	_, _ = io.WriteString(w, "serving\n") // fails only if the client has disconnected
 }
 
@@ -48,5 +49,6 @@ func (s *Server) healthzWrites(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("no writes: the database has not answered for %s", outage.Round(time.Second)), http.StatusServiceUnavailable)
 		return
 	}
+
 	s.healthz(w, r)
 }

@@ -23,12 +23,14 @@ func (c HTTPConfig) checkHost(listener net.Listener, next http.Handler) http.Han
 	if addr, err := netip.ParseAddrPort(listener.Addr().String()); err != nil || !addr.Addr().IsLoopback() {
 		return next
 	}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !c.allowsHost(r.Host) {
 			w.Header().Set(rpc.RequestIDHeader, rpc.NewRequestID())
 			http.Error(w, "unknown Host: call localhost or an IP address, or add the name to --allowed-hosts", http.StatusMisdirectedRequest)
 			return
 		}
+
 		next.ServeHTTP(w, r)
 	})
 }
@@ -40,6 +42,7 @@ func (c HTTPConfig) allowsHost(hostPort string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || hostPort == "" {
 		return true
 	}
+
 	isHost := func(name string) bool { return strings.EqualFold(name, strings.TrimSuffix(host, ".")) }
 	return isHost("localhost") || slices.ContainsFunc(c.AllowedHosts, isHost)
 }

@@ -17,26 +17,23 @@ type HTTPConfig struct {
 	// CORSOrigins lists the origins whose pages may call from a browser, each as scheme://host or
 	// scheme://host:port. A host may start with the label "*", which matches one label.
 	// The entry "loopback" matches every loopback origin. An empty list allows no other origin.
-	CORSOrigins []string
+	CORSOrigins []string `name:"cors-origins" placeholder:"ORIGIN" help:"Allow calls from pages of these origins, such as https://*.example.app, or \"loopback\". Never put * before a shared hosting domain, such as vercel.app."`
 
-	// AllowedHosts lists the names that a request's Host header may have, besides localhost and IP addresses.
-	// The node checks Host on the operators' listener, if that listener is bound to loopback.
-	AllowedHosts []string
+	AllowedHosts []string `placeholder:"NAME" group:"HTTP:" help:"Accept these Host names besides localhost and IP addresses. Applies on loopback, to --ops-listen, and with --dev-secret to --listen."`
+
 	// CheckPublicHost makes the users' listener refuse unknown Host headers (see AllowedHosts), if it is bound to
 	// loopback. Set it if the secret that signs tokens is publicly known. Otherwise a web page could forge a token and
 	// call the node through DNS rebinding.
-	CheckPublicHost bool
+	CheckPublicHost bool `kong:"-"`
 
-	// CountsMaxAge is how long HTTP caches may serve public counts, in whole seconds.
-	// 0 forbids caching.
-	CountsMaxAge time.Duration
+	CountsMaxAge time.Duration `name:"counts-http-max-age" default:"1s" zero:"" placeholder:"DURATION" group:"Counts:" help:"Let browsers and CDNs cache public counts for this many whole seconds. 0 turns it off."`
 
 	// ReadTLS reads the certificate of both listeners. The node calls it again for new connections.
 	// If it is nil, the node serves HTTP/1.1 and HTTP/2 in plaintext.
-	ReadTLS tlsreload.ReadFunc
+	ReadTLS tlsreload.ReadFunc `kong:"-"`
 
 	// IndexPage is the HTML document at the path "/". If it is nil, that path returns 404.
-	IndexPage []byte
+	IndexPage []byte `kong:"-"`
 }
 
 func (c HTTPConfig) validate() error {
@@ -44,18 +41,22 @@ func (c HTTPConfig) validate() error {
 	if err := gateway.Origins(c.CORSOrigins).Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("--cors-origins: %w", err))
 	}
+
 	for _, name := range c.AllowedHosts {
 		if err := validateHostName(name); err != nil {
 			errs = append(errs, fmt.Errorf("--allowed-hosts: %w", err))
 		}
 	}
-	if c.CountsMaxAge < 0 || c.CountsMaxAge%time.Second != 0 {
+
+	if c.CountsMaxAge%time.Second != 0 {
 		errs = append(errs, fmt.Errorf("--counts-http-max-age: want whole seconds, or 0 to forbid caching, have %s", c.CountsMaxAge))
 	}
+
 	if c.ReadTLS != nil {
 		_, err := c.ReadTLS()
 		errs = append(errs, err)
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -64,10 +65,12 @@ func (c HTTPConfig) tlsConfig(deps Deps) (*tls.Config, error) {
 	if c.ReadTLS == nil {
 		return nil, nil
 	}
+
 	source, err := tlsreload.New("api", c.ReadTLS, deps.Log, deps.Registerer)
 	if err != nil {
 		return nil, err
 	}
+
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"h2", "http/1.1"},

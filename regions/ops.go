@@ -26,15 +26,18 @@ func (s *Server) opsEndpoints() gateway.Config {
 		cfg.Changes = s.deps.ReadChanges
 	}
 	cfg.Handlers = s.streamServices()
+
 	// The node does not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.
 	cfg.Pages["/debug/pprof/"] = s.untilDrain(http.HandlerFunc(pprof.Index))
 	cfg.Pages["/debug/pprof/profile"] = s.untilDrain(http.HandlerFunc(pprof.Profile))
 	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))
 	cfg.Pages["/debug/routes"] = http.HandlerFunc(s.router.ServeRoutes)
 	cfg.Pages[status.Path] = s.statusPage()
+
 	if s.deps.Gatherer != nil {
 		cfg.Pages["/metrics"] = promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{})
 	}
+
 	return cfg
 }
 
@@ -42,12 +45,18 @@ func (s *Server) opsEndpoints() gateway.Config {
 func (s *Server) streamServices() map[string]http.Handler {
 	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(gateway.MaxBodyBytes), connect.WithCompressMinBytes(rpc.MinCompress))
 	reflector := grpcreflect.NewStaticReflector(
-		likewisev1connect.ReactionServiceName, likewisev1connect.AdminServiceName, likewisev1connect.ChangeServiceName, grpchealth.HealthV1ServiceName)
+		likewisev1connect.ReactionServiceName,
+		likewisev1connect.AdminServiceName,
+		likewisev1connect.ChangeServiceName,
+		grpchealth.HealthV1ServiceName,
+	)
+
 	services := make(map[string]http.Handler)
 	mount := func(path string, handler http.Handler) { services[path] = s.untilDrain(handler) }
 	mount(grpchealth.NewHandler(s.health, options))
 	mount(grpcreflect.NewHandlerV1(reflector, options))
 	mount(grpcreflect.NewHandlerV1Alpha(reflector, options))
+
 	return services
 }
 
@@ -57,6 +66,7 @@ func (s *Server) untilDrain(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, stop := rpc.CancelOnDrain(r.Context(), s.streams, w)
 		defer stop()
+
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // after a failure, the write timeout still applies
 		handler.ServeHTTP(w, r.WithContext(ctx))
 	})

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"connectrpc.com/grpchealth"
+	"github.com/creasty/defaults"
 	"golang.org/x/sync/errgroup"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/api"
@@ -55,18 +58,22 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if err := errors.Join(cfg.Validate(), deps.validate()); err != nil {
 		return nil, fmt.Errorf("configure the server:\n%w", err)
 	}
+
+	defaults.MustSet(&cfg)
 	s := &Server{
-		cfg:    cfg.withDefaults(),
+		cfg:    cfg,
 		deps:   deps.withDefaults(),
 		health: grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName),
 	}
 	s.streams, s.endStreams = context.WithCancel(context.Background()) //nolint:forbidigo // streams outlive the context of Run
+
 	for _, step := range []func() error{s.listen, s.buildComponents, s.buildServers} {
 		if err := step(); err != nil {
 			s.Close()
 			return nil, fmt.Errorf("create the server: %w", err)
 		}
 	}
+
 	return s, nil
 }
 
@@ -74,40 +81,68 @@ func New(cfg Config, deps Deps) (*Server, error) {
 func (s *Server) buildComponents() (err error) {
 	s.observer = rpc.NewObserver(s.deps.Log, s.deps.Registerer)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
+
 	if s.auth, err = auth.New(s.cfg.Auth, s.deps.Log, s.deps.Registerer); err != nil {
 		return err
 	}
+
 	if s.counts, err = countcache.New(s.cfg.Counts, s.deps.Store, s.deps.Clock, s.deps.Registerer); err != nil {
 		return err
 	}
+
 	if s.router, err = peer.New(s.cfg.Peers, s.peerDeps()); err != nil {
 		return err
 	}
+
 	s.reactions = api.NewReactionService(s.apiConfig())
 	return nil
 }
 
 func (s *Server) peerDeps() peer.Deps {
 	return peer.Deps{
-		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes,
+		Node:         s.cfg.Node,
+		Region:       s.cfg.Region,
+		Routes:       s.deps.Routes,
 		Store:        limitedStore{Store: s.deps.Store, server: s, commit: limits.ShareWrites(visitorCommits, s.deps.Store.Set)},
-		DatabaseDown: s.databaseDown, OnCommit: s.counts.ApplyWrite, Health: s.ownHealth,
-		Deadline: s.cfg.Deadline, MaxDeadline: s.cfg.MaxDeadline, ReportHops: s.cfg.ReportHops,
-		Observer: s.observer, Log: s.deps.Log, Tracer: s.deps.Tracer, Registerer: s.deps.Registerer,
+		DatabaseDown: s.databaseDown,
+		OnCommit:     s.counts.ApplyWrite,
+		Health:       s.ownHealth,
+		Deadline:     s.cfg.Deadline,
+		MaxDeadline:  s.cfg.MaxDeadline,
+		ReportHops:   s.cfg.ReportHops,
+		Observer:     s.observer,
+		Log:          s.deps.Log,
+		Tracer:       s.deps.Tracer,
+		Registerer:   s.deps.Registerer,
 	}
 }
 
 func (s *Server) apiConfig() api.Config {
 	cfg := api.Config{
-		Router: s.router, Counts: s.counts, Limiter: s.limiter, Authenticator: s.auth, Observer: s.observer,
-		VideoStates: s.deps.Store, UserData: s.deps.UserData, Eraser: s.deps.Eraser, ReadOwn: s.deps.ReadOwn, Reconciler: s.deps.Reconciler,
-		Clock: s.deps.Clock, Audit: s.deps.Log.Named(AuditLogger), Registerer: s.deps.Registerer,
-		TrustedProxies: s.cfg.TrustedProxies, LoadTimeout: s.cfg.Deadline, Dislikes: s.cfg.Dislikes, VideoIDs: s.cfg.VideoIDs,
-		WatchStreams: s.cfg.WatchStreams, WatchStreamsPerClient: s.cfg.WatchStreamsPerClient,
+		Router:                s.router,
+		Counts:                s.counts,
+		Limiter:               s.limiter,
+		Authenticator:         s.auth,
+		Observer:              s.observer,
+		VideoStates:           s.deps.Store,
+		UserData:              s.deps.UserData,
+		Eraser:                s.deps.Eraser,
+		ReadOwn:               s.deps.ReadOwn,
+		Reconciler:            s.deps.Reconciler,
+		Clock:                 s.deps.Clock,
+		Audit:                 s.deps.Log.Named(AuditLogger),
+		Registerer:            s.deps.Registerer,
+		TrustedProxies:        s.cfg.TrustedProxies,
+		LoadTimeout:           s.cfg.Deadline,
+		Dislikes:              likewisev1.DislikeMode(likewisev1.DislikeMode_value["DISLIKES_"+strings.ToUpper(s.cfg.Dislikes)]),
+		VideoIDs:              s.cfg.VideoIDs,
+		WatchStreams:          s.cfg.WatchStreams,
+		WatchStreamsPerClient: s.cfg.WatchStreamsPerClient,
 	}
 	if !s.cfg.PrivateCounts {
 		cfg.HTTPMaxAge = s.cfg.HTTP.CountsMaxAge
 	}
+
 	return cfg
 }
 
@@ -147,6 +182,7 @@ func (s *Server) Run(ctx context.Context) error {
 		s.Close()
 		return err
 	}
+
 	defer s.router.Close()
 	defer s.counts.Close()
 
@@ -164,6 +200,7 @@ func (s *Server) Run(ctx context.Context) error {
 		<-running.Done()
 		return s.drain(context.WithoutCancel(ctx))
 	})
+
 	return g.Wait()
 }
 

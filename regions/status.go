@@ -24,16 +24,20 @@ func (s *Server) statusPage() http.HandlerFunc {
 	var mu sync.Mutex
 	var page []byte
 	var madeAt time.Time
+
 	current := func(ctx context.Context) []byte {
 		mu.Lock()
 		defer mu.Unlock()
+
 		if time.Since(madeAt) >= statusMaxAge {
 			// A client that disconnects must not spoil the report for the others.
 			page, _ = json.Marshal(s.readStatus(context.WithoutCancel(ctx))) // a Report has no NaN
 			madeAt = time.Now()
 		}
+
 		return page
 	}
+
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(current(r.Context())) // fails only if the client has disconnected
@@ -44,11 +48,13 @@ func (s *Server) statusPage() http.HandlerFunc {
 func (s *Server) readStatus(ctx context.Context) status.Report {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
+
 	var asked sync.WaitGroup
 	var database status.Database
 	if s.deps.DescribeDatabase != nil {
 		asked.Go(func() { database = s.deps.DescribeDatabase(ctx) })
 	}
+
 	routes := s.deps.Routes.Map()
 	answers := make([]status.Answer, len(routes.Nodes()))
 	for i, node := range routes.Nodes() {
@@ -59,6 +65,7 @@ func (s *Server) readStatus(ctx context.Context) status.Report {
 			asked.Go(func() { answers[i].Health, answers[i].Err = s.router.ReadHealth(ctx, node) })
 		}
 	}
+
 	asked.Wait()
 	return status.New(s.cfg.Node, routes, answers, database)
 }
@@ -73,5 +80,6 @@ func (s *Server) ownHealth() *status.Health {
 		families, _ := s.deps.Gatherer.Gather() // after an error, it still returns the other metrics
 		health.ReadMetrics(families)
 	}
+
 	return health
 }

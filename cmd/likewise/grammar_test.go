@@ -102,12 +102,12 @@ regions: [eu, us] # a flag of migrate
 
 	parsed, err := parseServe(t, "--listen", "127.0.0.1:1003")
 	require.NoError(t, err)
-	require.Equal(t, "127.0.0.1:1003", parsed.Serve.Listen)
-	require.Equal(t, "variable", parsed.Serve.Name)
+	require.Equal(t, "127.0.0.1:1003", parsed.Serve.Server.Listen)
+	require.Equal(t, "variable", parsed.Serve.Server.Node)
 	require.Equal(t, "file", parsed.Serve.Region)
-	require.Equal(t, 2*time.Second, parsed.Serve.Deadline)
-	require.True(t, parsed.Serve.PrivateCounts)
-	require.Equal(t, []string{"a.example", "b.example"}, parsed.Serve.AllowedHosts)
+	require.Equal(t, 2*time.Second, parsed.Serve.Server.Deadline)
+	require.True(t, parsed.Serve.Server.PrivateCounts)
+	require.Equal(t, []string{"a.example", "b.example"}, parsed.Serve.Server.HTTP.AllowedHosts)
 }
 
 func TestConfigFileErrors(t *testing.T) {
@@ -191,7 +191,7 @@ func TestNodeFlagsSelectTheNodeAndItsPort(t *testing.T) {
 	}
 	parsed, err := parseServe(t)
 	require.NoError(t, err)
-	requireURLs(cli.NodeFlags{}, "http://"+parsed.Serve.Listen, "http://127.0.0.1:8180")
+	requireURLs(cli.NodeFlags{}, "http://"+parsed.Serve.Server.Listen, "http://127.0.0.1:8180")
 
 	demo := cli.DemoState{PID: os.Getpid(), Regions: []cli.DemoRegion{
 		{Name: "eu", Addrs: []string{"eu:1"}, OpsAddrs: []string{"eu:2"}},

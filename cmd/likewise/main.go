@@ -75,12 +75,15 @@ func run(ctx context.Context, args []string, std cli.Streams) int {
 func main() {
 	// A write to a closed pipe must return an error and not kill the process, so that the command can stop its child processes.
 	signal.Ignore(syscall.SIGPIPE)
+
 	if os.Getenv("GOGC") == "" {
 		go tuneGC()
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) //nolint:forbidigo // the root
 	// The first signal cancels ctx. The second signal kills the process.
 	context.AfterFunc(ctx, stop)
+
 	code := run(ctx, os.Args[1:], cli.Streams{Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)

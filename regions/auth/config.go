@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -9,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/creasty/defaults"
 )
 
 // minSecretBytes is the shortest key that gives HMAC-SHA256 its full strength.
@@ -26,50 +27,54 @@ func supportedAlgorithms() []string {
 // JWKSURL, and may combine them. A duration of zero selects the default.
 type Config struct {
 	// Secret is the shared key for HS256. It must have at least 32 bytes.
-	Secret []byte
+	Secret []byte `kong:"-"`
+
 	// SecondSecret is a second key that verifies HS256 tokens, but never signs one. While the operator replaces Secret
 	// node by node, SecondSecret lets every node accept tokens of both the old and the new secret.
-	SecondSecret []byte
+	SecondSecret []byte `kong:"-"`
+
 	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if Secret is publicly
 	// known, as in development. It keeps remote clients from sending forged tokens through a proxy on the node's
 	// machine.
-	RefuseProxied bool
-	// Visitors makes the node issue and accept tokens for browsers without an account. It needs Secret.
-	Visitors bool
+	RefuseProxied bool `kong:"-"`
+
+	Visitors bool `help:"Give tokens to browsers without an account."`
 
 	// JWKSFile is the path of a JSON Web Key Set with the issuer's public keys. The node rereads the
 	// file every 5 s. If the file is unreadable or invalid, the node keeps the previous keys.
-	JWKSFile string
+	JWKSFile string `name:"jwks-file" placeholder:"FILE" group:"Tokens:" help:"Verify tokens with the JSON Web Key Set in this file. The node rereads the file."`
+
 	// JWKSURL is the URL of a JSON Web Key Set: https://, or http:// on a loopback host. The node
 	// follows no redirect and uses no proxy. If a fetch fails, the node keeps the previous keys.
 	// The node starts even if the first fetch fails: see Authenticator.LoadKeys.
-	JWKSURL string
+	JWKSURL string `name:"jwks-url" placeholder:"URL" group:"Tokens:" help:"Verify tokens with the JSON Web Key Set at this https:// URL. The node fetches it every 5 minutes."`
+
 	// JWKSRefresh is the time between two fetches of JWKSURL, ± 10 %. A revoked key stays
-	// valid until the next fetch. Default 5 min.
-	JWKSRefresh time.Duration
+	// valid until the next fetch.
+	JWKSRefresh time.Duration `kong:"-" default:"5m"`
 
 	// Issuer is the value that the claim "iss" must have in every token, whether Secret or a public key verifies the
 	// token. If Issuer is empty, the claim is not checked. Issuer, Audience and UserClaim do not apply to visitors.
-	Issuer string
+	Issuer string `name:"jwt-issuer" placeholder:"ISS" group:"Tokens:" help:"Require this claim iss, or \"any\". Required with a key set."`
+
 	// Audience lists the names of this service. A token's claim "aud" must contain one of the names.
 	// If the list is empty, tokens that were issued for other services are accepted too.
-	Audience []string
-	// UserClaim is the top-level claim that holds the user's id. Default "sub".
-	UserClaim string
+	Audience []string `name:"jwt-audience" placeholder:"AUD" group:"Tokens:" help:"Require one of these names in the claim aud, or \"any\". Required with a key set."`
+
+	UserClaim string `name:"jwt-user-claim" default:"sub" placeholder:"CLAIM" group:"Tokens:" help:"Take the user's id from this claim. Choose a claim that users cannot change."`
+
 	// Algorithms lists the accepted signature algorithms. Secret supports HS256. A key set supports
 	// RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA.
 	// The default is HS256 for Secret, and RS256, ES256 and EdDSA for a key set.
-	Algorithms []string
-	// Leeway is the tolerated difference between the issuer's clock and this node's clock. Default 30 s.
-	Leeway time.Duration
+	Algorithms []string `name:"jwt-algorithms" placeholder:"ALG" group:"Tokens:" help:"Accept only these signature algorithms. Default: HS256 with a secret; RS256, ES256 and EdDSA with a key set."`
+
+	Leeway time.Duration `name:"jwt-leeway" default:"30s" placeholder:"DURATION" group:"Tokens:" help:"Tolerate this difference between the clocks of the node and the token's issuer."`
 }
 
 func (c Config) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
 
 func (c Config) withDefaults() Config {
-	c.JWKSRefresh = cmp.Or(c.JWKSRefresh, 5*time.Minute)
-	c.UserClaim = cmp.Or(c.UserClaim, "sub")
-	c.Leeway = cmp.Or(c.Leeway, 30*time.Second)
+	defaults.MustSet(&c)
 	if len(c.Algorithms) == 0 {
 		c.Algorithms = c.defaultAlgorithms()
 	}
@@ -87,8 +92,7 @@ func (c Config) defaultAlgorithms() []string {
 	return algorithms
 }
 
-// Validate reports every invalid setting. Each line of the error begins with the setting's flag, or else with its
-// field in regions.Config.
+// Validate reports every invalid setting. Each line of the error begins with the setting's flag.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
@@ -115,12 +119,6 @@ func (c Config) Validate() error {
 	}
 	if slices.Contains([]string{"iss", "aud", "exp", "nbf", "iat", "scope", "scp"}, c.UserClaim) {
 		errs = append(errs, fmt.Errorf("--jwt-user-claim: %s does not identify a user: want a claim such as sub or oid", c.UserClaim))
-	}
-	if c.Leeway < 0 {
-		errs = append(errs, fmt.Errorf("--jwt-leeway: want 0 or more, have %s", c.Leeway))
-	}
-	if c.JWKSRefresh < 0 {
-		errs = append(errs, fmt.Errorf("--jwks-refresh: want more than 0, have %s", c.JWKSRefresh))
 	}
 	return errors.Join(append(errs, c.validateAlgorithms())...)
 }

@@ -37,8 +37,6 @@ func TestConfigValidate(t *testing.T) {
 		"secret without HS256":      {Config{Secret: testSecret, JWKSURL: keysURL, Algorithms: []string{"RS256"}}, "--jwt-algorithms: add HS256"},
 		"key set with only HS256":   {Config{Secret: testSecret, JWKSURL: keysURL, Algorithms: []string{"HS256"}}, "--jwt-algorithms: add RS256"},
 		"empty audience":            {Config{Secret: testSecret, Audience: []string{"a", ""}}, "--jwt-audience: "},
-		"negative refresh":          {Config{JWKSURL: keysURL, JWKSRefresh: -1}, "--jwks-refresh: want more than 0"},
-		"negative leeway":           {Config{Secret: testSecret, Leeway: -1}, "--jwt-leeway: want 0 or more"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

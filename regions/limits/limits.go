@@ -35,19 +35,16 @@ const (
 )
 
 // Config sets the limits of each client. A field with the value 0 turns its limit off.
+// The defaults apply only to the flags of "likewise serve". [StoredBytes] gives the bytes of a write.
 type Config struct {
-	// These limits are per second. [Reactions] counts changes to LIKE or DISLIKE, and [Calls] counts read requests.
-	// [CacheMisses] counts the videos whose data a request must read from the database.
-	Reactions, Calls, CacheMisses int
-	// These limits are per day. [Bytes] counts the [StoredBytes] of one user, and [NetworkBytes] counts them for all
-	// visitors of one network. [Erasures] counts a user's requests to erase their own data.
-	Bytes, NetworkBytes, Erasures int
-	// WaitingWrites is the maximum number of one user's writes in flight.
-	WaitingWrites int
-	// Visitors is the number of visitors (browsers without an account) expected in one network. The network's
-	// rate of reactions is Visitors times that of one user. Each network may also register Visitors new visitors per
-	// hour.
-	Visitors int
+	Reactions     int `name:"limit-reactions" default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many likes and dislikes a second. 0 turns it off."`
+	Calls         int `name:"limit-calls" default:"200" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client this many reads a second. A client is a user, or with --trusted-proxies an address. 0 turns it off."`
+	CacheMisses   int `name:"limit-cache-misses" default:"1000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client to load this many videos a second from the database. 0 turns it off."`
+	Bytes         int `name:"limit-bytes" default:"3000000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow each user to store this many bytes a day, and to save up for four days. A like takes about 2,000. 0 turns it off."`
+	NetworkBytes  int `name:"limit-network-bytes" default:"9900000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow all visitors of a network to store this many bytes a day, and to save up for four days. 0 turns it off."`
+	Erasures      int `name:"limit-erasures" default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many erasure requests a day. 0 turns it off."`
+	WaitingWrites int `name:"limit-waiting-writes" default:"32" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many writes in flight. 0 turns it off."`
+	Visitors      int `name:"limit-visitors" default:"50" zero:"" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each network this many new visitors an hour, and the write rate of this many users. 0 turns it off."`
 }
 
 // Limiter applies the limits. It is safe for concurrent use.

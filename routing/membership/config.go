@@ -12,59 +12,58 @@ import (
 	"strings"
 	"time"
 
+	"github.com/creasty/defaults"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"likewise/routing"
 )
 
-const defaultRejoinEvery = 5 * time.Second
-
 // GossipConfig configures a [Gossip].
 type GossipConfig struct {
 	// Self is this node, with its initial state. Name, Region and Incarnation are required.
-	Self routing.Node
+	Self routing.Node `kong:"-"`
 
 	// BindAddr is the IP:port for gossip over TCP and UDP. An empty IP binds all interfaces.
 	// Port 0 picks a free port, which [Gossip.Addr] returns. Required.
-	BindAddr string
+	BindAddr string `name:"gossip-listen" placeholder:"ADDR" group:"Cluster:" help:"Gossip at this IP:port, by TCP and UDP. Default with --join: 0.0.0.0:7946."`
 
 	// AdvertiseAddr is the IP or IP:port at which other nodes reach BindAddr.
 	// Default: the bound address, or the machine's private address if all interfaces are bound.
-	AdvertiseAddr string
+	AdvertiseAddr string `name:"gossip-advertise" placeholder:"ADDR" group:"Cluster:" help:"Tell other nodes to send gossip to this IP or IP:port. Default: the bound address."`
 
 	// Seeds are the host:port gossip addresses of other nodes. The node keeps trying to join every seed
 	// that is not a live member, and skips its own address. Without seeds, the node waits to be joined.
-	Seeds []string
+	Seeds []string `name:"join" placeholder:"ADDR" help:"Form a cluster with the nodes at these gossip addresses."`
 
 	// Key encrypts and authenticates gossip: 16, 24 or 32 secret bytes, the same on every node. Required.
-	Key []byte
+	Key []byte `kong:"-"`
 
 	// SecondKey is an optional extra key that the node uses only to decrypt gossip. It lets nodes with an old and a
 	// new Key understand each other while the operator replaces Key in rolling restarts.
-	SecondKey []byte
+	SecondKey []byte `kong:"-"`
 
 	// Topology reads the topology from the database. The node calls it about every 2 s, and when another node
 	// reports a higher epoch. The read must be strongly consistent, because the node uses every result, even a
 	// result with a lower epoch than before. Required.
-	Topology func(context.Context) (routing.Topology, error)
+	Topology func(context.Context) (routing.Topology, error) `kong:"-"`
 
 	// Initial is the topology that the node starts with. Required.
-	Initial routing.Topology
+	Initial routing.Topology `kong:"-"`
 
 	// RejoinEvery is how often the node retries joining a seed that is not a live member of the cluster. It
-	// determines how soon nodes reconnect after a partition. Default: 5 s.
-	RejoinEvery time.Duration
+	// determines how soon nodes reconnect after a partition.
+	RejoinEvery time.Duration `name:"gossip-rejoin" default:"5s" placeholder:"DURATION" group:"Cluster:" help:"Try to join missing nodes at this interval."`
 
 	// Log receives the log entries of this package and of memberlist. Default: no logging.
-	Log *zap.Logger
+	Log *zap.Logger `kong:"-"`
 
 	// Registerer registers the likewise_routing_* metrics. Default: no registration.
-	Registerer prometheus.Registerer
+	Registerer prometheus.Registerer `kong:"-"`
 }
 
 func (c GossipConfig) withDefaults() GossipConfig {
-	c.RejoinEvery = cmp.Or(c.RejoinEvery, defaultRejoinEvery)
+	defaults.MustSet(&c)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
 	return c
 }
@@ -96,9 +95,6 @@ func (c GossipConfig) Validate() error {
 	}
 	if len(c.SecondKey) > 0 && !isAESKey(c.SecondKey) {
 		errs = append(errs, fmt.Errorf("--gossip-second-key: want 16, 24 or 32 bytes, have %d", len(c.SecondKey)))
-	}
-	if c.RejoinEvery < 0 {
-		errs = append(errs, fmt.Errorf("--gossip-rejoin: want more than 0, have %s", c.RejoinEvery))
 	}
 	return errors.Join(append(errs, validateTopologySource(c.Topology, c.Initial))...)
 }

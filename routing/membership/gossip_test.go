@@ -341,14 +341,13 @@ func TestGossipConfigErrorsNameTheFlag(t *testing.T) {
 		Seeds:         []string{"10.0.0.1", "10.0.0.2:0", "10.0.0.3:7946"},
 		Key:           []byte("short"),
 		SecondKey:     []byte("shorter"),
-		RejoinEvery:   -1,
 	})
 	for _, want := range []string{
 		`name "node 1": must be`, `region "": must be`, "incarnation is 0", "bytes too long for gossip",
 		`--gossip-listen: want IP:port, such as 0.0.0.0:7946, have "localhost"`, `--gossip-advertise: want IP or IP:port, have "example.com:1"`,
 		`--join: want host:port of each node, such as eu-2:7946, have "10.0.0.1"`, `have "10.0.0.2:0"`,
 		"--gossip-key: want 16, 24 or 32 bytes, the same on every node, have 5", "--gossip-second-key: want 16, 24 or 32 bytes, have 7",
-		"Topology: is required", "Initial: is required", "--gossip-rejoin",
+		"Topology: is required", "Initial: is required",
 	} {
 		require.ErrorContains(t, err, want)
 	}

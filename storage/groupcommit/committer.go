@@ -1,13 +1,13 @@
 package groupcommit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/creasty/defaults"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
@@ -20,64 +20,39 @@ import (
 
 // Config configures group commit. A zero field takes its default.
 type Config struct {
-	// Workers is the number of concurrent write transactions. On PostgreSQL the default is 1, and twice
-	// as many run while enough writes are queued to fill a batch. On CockroachDB the default is 32.
-	Workers int
+	Workers int `name:"commit-workers" max:"256" placeholder:"N" group:"Database:" help:"Run this many write transactions at once; on PostgreSQL, twice as many under load. Default: 1 on PostgreSQL, 32 on CockroachDB."`
 
-	// BatchLimit is the most writes in one transaction. Default 512. CockroachDB's
+	// BatchLimit is the most writes in one transaction. CockroachDB's
 	// limit on pipelined writes can lower it.
-	BatchLimit int
+	BatchLimit int `kong:"-" default:"512"`
 
-	// QueueLimit is the most writes that may be queued, per concurrent transaction. Default 4096.
-	QueueLimit int
+	// QueueLimit is the most writes that may be queued, per concurrent transaction.
+	QueueLimit int `kong:"-" default:"4096"`
 
 	// QueueTime limits how long a new write is expected to wait behind full batches of earlier
-	// writes. A write that would wait longer is refused at once. Default 100 ms.
-	QueueTime time.Duration
+	// writes. A write that would wait longer is refused at once.
+	QueueTime time.Duration `kong:"-" default:"100ms"`
 
-	// RequestTimeout is the longest time that a write may take. Default 5 s.
-	RequestTimeout time.Duration
+	// RequestTimeout is the longest time that a write may take.
+	RequestTimeout time.Duration `kong:"-" default:"5s"`
 
-	// KeyLifetime is how long an idempotency record is kept. Default 24 h.
-	KeyLifetime time.Duration
+	KeyLifetime time.Duration `name:"idempotency-lifetime" default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep the result of a write with an idempotency key for this time."`
 
 	// ColdSlot chooses the counter shard (one of the rows that sum to a video's count) for a reaction in the
 	// given slot, while the video gets few writes. Any choice is correct, but few shards make count reads
 	// cheap. ColdSlot must be fast and safe for concurrent use. Default: the reaction's own slot.
 	// CockroachDB uses the lowest slot of the row's region instead.
-	ColdSlot func(storage.Slot) storage.Slot
+	ColdSlot func(storage.Slot) storage.Slot `kong:"-"`
 }
 
 // WithDefaults replaces zero fields with their defaults. It leaves Workers unset, because that
 // default depends on the database.
 func (c Config) WithDefaults() Config {
-	c.BatchLimit = cmp.Or(c.BatchLimit, 512)
-	c.QueueLimit = cmp.Or(c.QueueLimit, 4096)
-	c.QueueTime = cmp.Or(c.QueueTime, 100*time.Millisecond)
-	c.RequestTimeout = cmp.Or(c.RequestTimeout, 5*time.Second)
-	c.KeyLifetime = cmp.Or(c.KeyLifetime, 24*time.Hour)
+	defaults.MustSet(&c)
 	if c.ColdSlot == nil {
 		c.ColdSlot = func(slot storage.Slot) storage.Slot { return slot }
 	}
 	return c
-}
-
-// Validate returns an error for each field that is out of range. Call WithDefaults first.
-func (c Config) Validate() error {
-	var errs []error
-	if c.Workers < 0 || c.Workers > storage.Slots {
-		errs = append(errs, fmt.Errorf("Committer.Workers: want 0 for the default, or 1 to %d, have %d", storage.Slots, c.Workers))
-	}
-	if c.BatchLimit < 1 {
-		errs = append(errs, fmt.Errorf("Committer.BatchLimit: want at least 1, have %d", c.BatchLimit))
-	}
-	if c.QueueLimit < 1 {
-		errs = append(errs, fmt.Errorf("Committer.QueueLimit: want at least 1, have %d", c.QueueLimit))
-	}
-	if c.QueueTime < 0 || c.RequestTimeout < 0 || c.KeyLifetime < 0 {
-		errs = append(errs, errors.New("Committer: timeouts and lifetimes cannot be negative"))
-	}
-	return errors.Join(errs...)
 }
 
 // Connections returns how many database connections writes need: one for each transaction that

@@ -21,18 +21,20 @@ import (
 
 // Config configures a Sweeper.
 type Config struct {
-	// Changes and Tombstones are the ages at which change log entries and tombstones (reactions set to
-	// NONE) are deleted. Tombstones is also the time for which an empty counter shard stays.
-	Changes, Tombstones time.Duration
+	Changes    time.Duration `name:"changes-retention" default:"168h" placeholder:"DURATION" group:"Background jobs:" help:"Keep changes in the change log for this time, at least --max-deadline plus 10s."`
+	Tombstones time.Duration `name:"tombstone-lifetime" default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep an undone reaction's version, and a count of zero, for this time. Keep it above --counts-max-stale and clients' retry time."`
+
 	// Idempotency is the lifetime of new idempotency records. It is only used to report their age in
 	// metrics: a record is deleted at the expiry time that is stored in it.
-	Idempotency time.Duration
-	// Rate is the most rows to delete in a second.
-	Rate int
+	Idempotency time.Duration `kong:"-"`
+
+	Rate int `name:"sweep-rate" default:"50000" zero:"" max:"2147483647" placeholder:"N" group:"Background jobs:" help:"Delete at most this many expired rows a second. 0 turns it off."`
+
 	// Slots returns the node's current slots.
-	Slots      func() []storage.Slot
-	Log        *zap.Logger
-	Registerer prometheus.Registerer // may be nil
+	Slots func() []storage.Slot `kong:"-"`
+
+	Log        *zap.Logger           `kong:"-"`
+	Registerer prometheus.Registerer `kong:"-"` // may be nil
 }
 
 // table describes one kind of row that expires. Its SQL statements are retention_oldest_<name> and

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/creasty/defaults"
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -20,49 +21,44 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// Config configures a Store. Only URL is required.
+// Config configures a Store. Only URL is required. A field with the tag "help" is a flag of "likewise serve".
 type Config struct {
 	// URL is the address of the primary: postgres://user@host:port/name. On CockroachDB it names
 	// database nodes in this process's region.
-	URL string
+	URL string `name:"database-url" required:"" placeholder:"URL" help:"Connect to this primary database."`
 
 	// FollowerURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
 	// it names this region's hot standby. If FollowerURL is empty, the primary serves counts.
 	// CockroachDB needs no separate server, so there FollowerURL defaults to URL.
-	FollowerURL string
+	FollowerURL string `name:"follower-url" placeholder:"URL" group:"Database:" help:"Read counts from this region's standby (PostgreSQL) or gateways (CockroachDB). Without it, or if they fail or lag, read the primary."`
 
-	// Schema holds the tables. Default: public.
-	Schema sqldb.SchemaName
+	Schema sqldb.SchemaName `placeholder:"NAME" group:"Database:" help:"Use the tables in this SQL schema. Default: public."`
 
 	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
-	ReadOnly bool
+	ReadOnly bool `kong:"-"`
 
-	// MaxClockOffset is the --max-offset of CockroachDB: the largest difference between the
-	// clocks of its nodes. Default 500 ms. Unused on PostgreSQL.
-	MaxClockOffset time.Duration
+	MaxClockOffset time.Duration `default:"500ms" placeholder:"DURATION" group:"Database:" help:"Add this to the age of counts on CockroachDB. Set it to the cluster's --max-offset."`
 
 	// Timeouts bounds the waits for the database. Set all of its fields or none. Default: sqldb.DefaultTimeouts.
-	Timeouts sqldb.Timeouts
+	Timeouts sqldb.Timeouts `kong:"-"`
 
 	// Committer configures group commit.
-	Committer groupcommit.Config
+	Committer groupcommit.Config `kong:"embed"`
 
-	// ReadConnections bounds the connections for reads. Default 8.
-	ReadConnections int
+	ReadConnections int `default:"8" max:"10000" placeholder:"N" group:"Database:" help:"Open at most this many connections for reads."`
 
 	// Registerer registers the metrics. nil disables them.
-	Registerer prometheus.Registerer
+	Registerer prometheus.Registerer `kong:"-"`
 
 	// Log receives messages for operators. nil disables logging.
-	Log *zap.Logger
+	Log *zap.Logger `kong:"-"`
 
 	// Tracer observes the statements on all pooled connections. It may be nil.
-	Tracer pgx.QueryTracer
+	Tracer pgx.QueryTracer `kong:"-"`
 }
 
 func (c Config) withDefaults() Config {
-	c.ReadConnections = cmp.Or(c.ReadConnections, 8)
-	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
+	defaults.MustSet(&c)
 	c.Timeouts = cmp.Or(c.Timeouts, sqldb.DefaultTimeouts())
 	if c.Log == nil {
 		c.Log = zap.NewNop()
@@ -83,13 +79,7 @@ func (c Config) Validate() error {
 	if err := c.Schema.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("schema: %w", err))
 	}
-	if c.MaxClockOffset < 0 {
-		errs = append(errs, fmt.Errorf("MaxClockOffset: want 0 or more, have %s", c.MaxClockOffset))
-	}
-	if c.ReadConnections < 1 {
-		errs = append(errs, fmt.Errorf("ReadConnections: want at least 1, have %d", c.ReadConnections))
-	}
-	return errors.Join(append(errs, c.Timeouts.Validate(), c.Committer.Validate())...)
+	return errors.Join(append(errs, c.Timeouts.Validate())...)
 }
 
 // Store serves reactions and counts. It is safe for concurrent use, and commits writes only while Run runs.

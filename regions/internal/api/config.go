@@ -51,8 +51,8 @@ type Config struct {
 	HTTPMaxAge time.Duration
 	// LoadTimeout limits each load of counts for WatchCounts streams or for a page of ListMyReactions.
 	LoadTimeout time.Duration
-	// WatchStreams limits the open WatchCounts streams on this node (default 20,000). WatchStreamsPerClient limits the
-	// open streams of one client (default 100).
+	// WatchStreams limits the open WatchCounts streams on this node. WatchStreamsPerClient limits the
+	// open streams of one client.
 	WatchStreams, WatchStreamsPerClient int
 }
 

@@ -18,11 +18,6 @@ import (
 	"likewise/storage"
 )
 
-const (
-	defaultWatchStreams          = 20_000
-	defaultWatchStreamsPerClient = 100
-)
-
 func (s *ReactionService) addHubs() {
 	s.hubs = map[visibility]*watch.Hub{showDislikes: s.newHub(showDislikes)}
 	if s.publicVisibility() == hideDislikes {
@@ -42,8 +37,8 @@ func (s *ReactionService) newHub(v visibility) *watch.Hub {
 		},
 		AllowLoad: func(client string) bool { return s.cfg.Limiter.AllowRefresh(client, 1) },
 		Now:       s.cfg.Clock.Now,
-		PerNode:   cmp.Or(s.cfg.WatchStreams, defaultWatchStreams),
-		PerClient: cmp.Or(s.cfg.WatchStreamsPerClient, defaultWatchStreamsPerClient),
+		PerNode:   s.cfg.WatchStreams,
+		PerClient: s.cfg.WatchStreamsPerClient,
 	})
 }
 

@@ -181,14 +181,6 @@ func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 	})
 }
 
-func TestNewReportsEachInvalidConfigField(t *testing.T) {
-	t.Parallel()
-	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, ReplyTimeout: -1}, nil, nil, nil)
-	for _, field := range []string{"--counts-videos", "--counts-refresh", "--counts-max-age", "--counts-max-stale", "LoadTimeout", "ReplyTimeout"} {
-		require.ErrorContains(t, err, field+":")
-	}
-}
-
 func BenchmarkCountsFromCache(b *testing.B) {
 	db := newFakeStore(noFollower)
 	c, err := New(Config{}, db, db.clock, nil)

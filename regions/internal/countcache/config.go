@@ -2,67 +2,48 @@ package countcache
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"time"
-)
 
-// maxVideos is the upper limit of Config.Videos.
-const maxVideos = 1_000_000_000
+	"github.com/creasty/defaults"
+)
 
 // Config configures a Cache. A field that is zero takes its default.
 type Config struct {
-	// Videos is the maximum number of cached videos. Default 100,000.
-	Videos int
+	Videos int `name:"counts-videos" default:"100000" max:"1000000000" placeholder:"N" group:"Counts:" help:"Cache the counts of at most this many videos."`
+
 	// RefreshAfter is the time after which a video's cached counts are due for a refresh. A cache hit then
-	// reloads them in the background. The cache varies this time randomly by ± 10 %. Default 300 ms.
-	RefreshAfter time.Duration
+	// reloads them in the background. The cache varies this time randomly by ± 10 %.
+	RefreshAfter time.Duration `name:"counts-refresh" default:"300ms" placeholder:"DURATION" group:"Counts:" help:"Reload a cached count in the background when a client reads it at this age."`
+
 	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
 	// PostgreSQL; see sqlstore.Store.MaxAge.
-	MaxAge time.Duration
+	MaxAge time.Duration `name:"counts-max-age" placeholder:"DURATION" group:"Counts:" help:"Serve cached counts up to this age, unless the client sets an age. Default: 2s on PostgreSQL, 6s on CockroachDB."`
+
 	// MaxStale is the maximum age of the counts that a call returns when no source has fresh counts. It does not
-	// apply to strict calls. Default 60 s.
-	MaxStale time.Duration
+	// apply to strict calls.
+	MaxStale time.Duration `name:"counts-max-stale" default:"60s" placeholder:"DURATION" group:"Counts:" help:"Serve cached counts up to this age while the database is down."`
+
 	// LoadTimeout limits one query on the primary. A query on the follower gets half of this
-	// time. Default 2 s.
-	LoadTimeout time.Duration
-	// ReplyTimeout limits how long the reply to a write waits for counts. Default 250 ms.
-	ReplyTimeout time.Duration
+	// time.
+	LoadTimeout time.Duration `kong:"-" default:"2s"`
+
+	// ReplyTimeout limits how long the reply to a write waits for counts.
+	ReplyTimeout time.Duration `kong:"-" default:"250ms"`
 }
 
 func (c Config) withDefaults() Config {
-	c.Videos = cmp.Or(c.Videos, 100_000)
-	c.RefreshAfter = cmp.Or(c.RefreshAfter, 300*time.Millisecond)
+	defaults.MustSet(&c)
 	c.MaxAge = cmp.Or(c.MaxAge, 2*time.Second)
-	c.MaxStale = cmp.Or(c.MaxStale, 60*time.Second)
-	c.LoadTimeout = cmp.Or(c.LoadTimeout, 2*time.Second)
-	c.ReplyTimeout = cmp.Or(c.ReplyTimeout, 250*time.Millisecond)
 	return c
 }
 
-// Validate returns an error that names each invalid setting by its flag, or else by its field.
+// Validate returns an error if the settings contradict each other.
 func (c Config) Validate() error {
 	c = c.withDefaults()
-	var videosErr, maxStaleErr error
-	if c.Videos < 1 || c.Videos > maxVideos {
-		videosErr = fmt.Errorf("--counts-videos: want 1 to %d, have %d", maxVideos, c.Videos)
-	}
 	if c.MaxStale < c.MaxAge {
-		maxStaleErr = fmt.Errorf("--counts-max-stale: want at least --counts-max-age (%s), have %s", c.MaxAge, c.MaxStale)
+		return fmt.Errorf("--counts-max-stale: want at least --counts-max-age (%s), have %s", c.MaxAge, c.MaxStale)
 	}
-	return errors.Join(
-		videosErr,
-		positive("--counts-refresh", c.RefreshAfter),
-		positive("--counts-max-age", c.MaxAge),
-		maxStaleErr,
-		positive("Counts.LoadTimeout", c.LoadTimeout),
-		positive("Counts.ReplyTimeout", c.ReplyTimeout),
-	)
-}
 
-func positive[T int | time.Duration](field string, value T) error {
-	if value > 0 {
-		return nil
-	}
-	return fmt.Errorf("%s: want more than 0, have %v", field, value)
+	return nil
 }

@@ -1,17 +1,16 @@
 package peer
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"time"
 
+	"github.com/creasty/defaults"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
@@ -27,10 +26,9 @@ import (
 const CertificateName = "peer.likewise.internal"
 
 const (
-	defaultHopTimeout = time.Second
-	dialTimeout       = time.Second
+	dialTimeout = time.Second
 	// tcpUserTimeout is how long sent bytes may stay unacknowledged before the kernel closes the connection.
-	tcpUserTimeout = 2 * defaultHopTimeout
+	tcpUserTimeout = 2 * time.Second
 	// The client pings a connection that has received nothing for pingAfter. It closes the
 	// connection if the peer does not answer the ping within pingTimeout.
 	pingAfter   = 2 * time.Second
@@ -44,23 +42,23 @@ const (
 
 // Config configures the connections between nodes, which use HTTP/2 and mutual TLS.
 type Config struct {
-	// Listen is the host:port for other nodes. Port 0 selects a free port. Listener overrides Listen.
-	Listen string
-	// Listener is a TCP listener for other nodes. The node's server owns it, and adds TLS.
-	Listener net.Listener
+	Listen string `name:"peer-listen" placeholder:"ADDR" group:"Cluster:" help:"Serve other nodes at this host:port, by mutual TLS. Default with --join: 0.0.0.0:7947."`
+
+	// Listener, if set, replaces Listen. The node's server owns it, and adds TLS.
+	Listener net.Listener `kong:"-"`
 
 	// ReadTLS reads this node's certificate and the CAs that it trusts. The node calls it again for new connections.
 	// The certificate must be valid for CertificateName, both for a server and for a client. Required.
-	ReadTLS tlsreload.ReadFunc
+	ReadTLS tlsreload.ReadFunc `kong:"-"`
 
 	// Proxy is an HTTP proxy that tunnels the connections to other nodes with CONNECT. If it is
 	// nil, the node connects directly, regardless of environment variables.
-	Proxy *url.URL
-	// Dial opens connections to other nodes, or to Proxy. If it is nil, the node uses TCP.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Proxy *url.URL `kong:"-"`
 
-	// HopTimeout limits one attempt at another node. Default 1 s.
-	HopTimeout time.Duration
+	// Dial opens connections to other nodes, or to Proxy. If it is nil, the node uses TCP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) `kong:"-"`
+
+	HopTimeout time.Duration `name:"peer-timeout" default:"1s" placeholder:"DURATION" group:"Cluster:" help:"Wait this long for another node's reply."`
 }
 
 // Deps describes the local node to a Router.
@@ -118,14 +116,16 @@ func (c *Config) Validate() error {
 	if c.Proxy != nil && (c.Proxy.Scheme != "http" || c.Proxy.Host == "") {
 		errs = append(errs, errors.New("--peer-proxy: want http://host:port")) // the URL may contain a password
 	}
-	if c.HopTimeout < 0 {
-		errs = append(errs, fmt.Errorf("--peer-timeout: want more than 0, have %s", c.HopTimeout))
-	}
 	_, err := c.ReadTLS()
 	return errors.Join(append(errs, err)...)
 }
 
-func (c *Config) hopTimeout() time.Duration { return cmp.Or(c.HopTimeout, defaultHopTimeout) }
+func (c *Config) hopTimeout() time.Duration {
+	cfg := *c
+	defaults.MustSet(&cfg)
+
+	return cfg.HopTimeout
+}
 
 // tlsConfig returns the TLS configuration for one end of a connection. The other end's certificate must allow usage.
 // [Verify] replaces the check of crypto/tls, because a client's RootCAs cannot change.

@@ -26,6 +26,8 @@ import (
 	"likewise/storage"
 )
 
+var defaultHopTimeout = new(Config).hopTimeout()
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // guarded is true in normal test runs. TestNegativeControls sets it to false while a safety check (see package

@@ -24,7 +24,8 @@ type exportFlags struct {
 
 // Help implements kong.HelpProvider.
 func (*Export) Help() string {
-	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that "likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of the read role are enough.
+	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that
+"likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of the read role are enough.
 
 Example:
   likewise export > reactions.csv`
@@ -37,6 +38,7 @@ func (c *Export) Run(ctx context.Context, std cli.Streams) error {
 			return transfer.ExportCounts(ctx, store, std.Out, c.Format, progress)
 		})
 	}
+
 	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
 		return transfer.ExportAll(ctx, store, std.Out, c.Format, progress)
 	})
@@ -47,25 +49,33 @@ const linesPerUpdate = 1000
 
 // export opens the database and runs write, which calls progress for each line. It prints the number of lines
 // to standard error. noun says what a line holds.
-func (c *exportFlags) export(ctx context.Context, std cli.Streams, noun string, write func(store *sqlstore.Store, progress func()) error) error {
+func (c *exportFlags) export(
+	ctx context.Context, std cli.Streams, noun string, write func(store *sqlstore.Store, progress func()) error,
+) error {
 	store, err := c.Open(ctx, sqlstore.Config{ReadOnly: true})
 	if err != nil {
 		return err
 	}
 	defer store.Close()
+
 	barStreams := std
 	if cli.IsTerminal(std.Out) { // the bar would mix with the exported lines
 		barStreams.Err = io.Discard
 	}
-	bar, exported := cli.NewProgress(barStreams, "exporting", -1), 0
+
+	bar := cli.NewProgress(barStreams, "exporting", -1)
+	exported := 0
 	err = write(store, func() {
-		if exported++; exported%linesPerUpdate == 0 {
+		exported++
+		if exported%linesPerUpdate == 0 {
 			bar.Set(int64(exported))
 		}
 	})
 	bar.Clear()
+
 	if err == nil || ctx.Err() != nil {
 		fmt.Fprintln(std.Err, cli.Plural(exported, noun), "exported")
 	}
+
 	return explain(ctx, err)
 }

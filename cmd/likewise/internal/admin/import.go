@@ -46,7 +46,10 @@ type FormatFlags struct {
 
 // Help implements kong.HelpProvider.
 func (*Import) Help() string {
-	return `Each line needs a user_id and a video_id. It may have a reaction (LIKE, DISLIKE, NONE, 1, -1, true, false) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of the write role. Exit status 1 means that some lines were rejected, and the other lines were imported. Status 2 means that the file cannot be read.
+	return `Each line needs a user_id and a video_id. It may have a reaction (LIKE, DISLIKE, NONE, 1, -1, true, false) and
+created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to
+continue an interrupted import. It needs the rights of the write role. Exit status 1 means that some lines were
+rejected, and the other lines were imported. Status 2 means that the file cannot be read.
 
 Example:
   likewise import likes.csv`
@@ -60,6 +63,7 @@ func (c *Import) Validate() error {
 	if c.Totals && (c.Overwrite || c.Again) {
 		return errors.New("--totals always replaces earlier totals, and is safe to repeat: remove --overwrite and --again")
 	}
+
 	return cmp.Or(cli.CheckRange("rate", c.Rate, 0, 10_000_000), transfer.Format(c.FormatFlags).Validate())
 }
 
@@ -70,23 +74,33 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer stop()
+
 	file, size, err := openSeekable(c.File)
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
 	defer file.Close()
-	began, bar := time.Now(), cli.NewProgress(std, "importing", 100)
+
+	began := time.Now()
+	bar := cli.NewProgress(std, "importing", 100)
 	var report importReport
 	problems := lineProblems{out: std.Err, counts: map[string]int{}}
 	importer := transfer.Importer{
-		Store: store, Again: c.Again, Rate: c.Rate, Overwrite: c.Overwrite, DryRun: c.DryRun, Observe: report.add,
-		SlotOf: slotOf, Format: transfer.Format(c.FormatFlags),
+		Store:     store,
+		Again:     c.Again,
+		Rate:      c.Rate,
+		Overwrite: c.Overwrite,
+		DryRun:    c.DryRun,
+		Observe:   report.add,
+		SlotOf:    slotOf,
+		Format:    transfer.Format(c.FormatFlags),
 		Reject: func(line int, reason error) {
 			bar.Clear()
 			problems.add(line, reason)
 		},
 		Progress: func(done, total int64) { bar.Set(100 * done / total) },
 	}
+
 	var summary transfer.Summary
 	if c.Totals {
 		summary, err = importer.ImportTotals(ctx, file, func(plan transfer.TotalsPlan) {
@@ -96,9 +110,11 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	} else {
 		summary, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
 	}
+
 	bar.Clear()
 	problems.printSums()
 	c.printReport(std, &report, summary)
+
 	switch {
 	case errors.Is(err, transfer.ErrFormat):
 		return cli.WithStatus(cli.StatusUsage, err)
@@ -109,6 +125,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	case summary.Rejected > 0:
 		err = cli.WithStatus(cli.StatusRefused, errors.New("some lines were rejected: correct them, and import them as a new file"))
 	}
+
 	return cmp.Or(c.printSummary(std.Out, summary, time.Since(began)), err)
 }
 
@@ -116,9 +133,13 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 func (c *Import) printPlan(w io.Writer, plan transfer.TotalsPlan) {
 	const reactionBytes, changeBytes = 330, 170 // with indexes, as measured on PostgreSQL
 	megabytes := func(bytes int) int { return (bytes + 999_999) / 1_000_000 }
-	fmt.Fprintf(w, "read: %s and %s of %s\n", cli.Plural(plan.Likes, "like"), cli.Plural(plan.Dislikes, "dislike"), cli.Plural(plan.Videos, "video"))
+
+	fmt.Fprintf(w, "read: %s and %s of %s\n",
+		cli.Plural(plan.Likes, "like"), cli.Plural(plan.Dislikes, "dislike"), cli.Plural(plan.Videos, "video"))
 	fmt.Fprintf(w, "reactions of made-up users: %d to add, %d to remove\n", plan.Add, plan.Remove)
-	fmt.Fprintf(w, "disk space for each replica: about %d MB, and %d MB until the changes expire\n", megabytes(plan.Add*reactionBytes), megabytes((plan.Add+plan.Remove)*changeBytes))
+	fmt.Fprintf(w, "disk space for each replica: about %d MB, and %d MB until the changes expire\n",
+		megabytes(plan.Add*reactionBytes), megabytes((plan.Add+plan.Remove)*changeBytes))
+
 	if c.DryRun {
 		fmt.Fprintln(w, "dry run, nothing was stored")
 	}
@@ -128,10 +149,12 @@ func (c *Import) printSummary(w io.Writer, summary transfer.Summary, elapsed tim
 	if c.JSON {
 		return cli.PrintJSON(w, summary)
 	}
+
 	verb := "changed"
 	if c.DryRun {
 		verb = "would change"
 	}
+
 	_, err := fmt.Fprintf(w, "%d %s, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
 		summary.Changed, verb, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, elapsed.Seconds())
 	return err
@@ -145,19 +168,23 @@ func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
 func runStore(ctx context.Context, database *cli.DatabaseFlags) (_ *sqlstore.Store, stop func(), _ error) {
 	var topology routing.Topology
 	store, err := database.Open(ctx, sqlstore.Config{Committer: groupcommit.Config{
-		BatchLimit: transfer.BatchLines, QueueTime: time.Second,
-		ColdSlot: func(slot storage.Slot) storage.Slot { return cli.LowestSlot(topology, slot) },
+		BatchLimit: transfer.BatchLines,
+		QueueTime:  time.Second,
+		ColdSlot:   func(slot storage.Slot) storage.Slot { return cli.LowestSlot(topology, slot) },
 	}})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if topology, err = cli.ReadTopology(ctx, store); err != nil {
 		store.Close()
 		return nil, nil, explain(ctx, err)
 	}
+
 	running, cancel := context.WithCancel(ctx)
 	var committer sync.WaitGroup
 	committer.Go(func() { _ = store.Run(running, ctx) }) // each write returns its own error
+
 	return store, func() {
 		cancel()
 		committer.Wait()
@@ -175,12 +202,15 @@ func openSeekable(name string) (file *os.File, size int64, err error) {
 		return input, info.Size(), nil
 	}
 	defer input.Close()
+
 	if file, err = os.CreateTemp("", "likewise-import-"); err != nil {
 		return nil, 0, err
 	}
 	os.Remove(file.Name()) // the open file stays readable, and a killed import leaves no file behind
+
 	if size, err = io.Copy(file, input); err != nil {
 		file.Close()
 	}
+
 	return file, size, err
 }

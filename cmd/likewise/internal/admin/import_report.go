@@ -34,6 +34,7 @@ func (f firstLines) with(write transfer.Write) firstLines {
 func (r *importReport) add(write transfer.Write) {
 	r.first = r.first.with(write)
 	r.desired[write.Set.Desired]++
+
 	switch {
 	case write.Lost():
 		r.lost = r.lost.with(write)
@@ -53,12 +54,15 @@ func (c *Import) printReport(std cli.Streams, report *importReport, summary tran
 	} else if c.DryRun {
 		report.printPreview(std.Out)
 	}
+
 	if summary.Lost == 0 {
 		return
 	}
+
 	for _, write := range report.lost {
 		fmt.Fprintf(std.Err, "line %d: the file has %s, but the stored %s stays\n", write.Line, write.Set.Desired, write.Stored)
 	}
+
 	reason := "a different stored reaction that is as new or newer; --overwrite lets the file win"
 	if c.Overwrite {
 		reason = "a reaction from after the import's first start"
@@ -70,6 +74,7 @@ func (r *importReport) printPreview(w io.Writer) {
 	if len(r.first) == 0 {
 		return
 	}
+
 	table := newTable(w)
 	fmt.Fprintln(table, "LINE\tUSER\tVIDEO\tREACTION\tTIME\tSTORED\tAFTERWARDS")
 	for _, write := range r.first {
@@ -77,9 +82,13 @@ func (r *importReport) printPreview(w io.Writer) {
 		if write.Set.ImportedTime.Unix() > 0 {
 			at = write.Set.ImportedTime.UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", write.Line, cli.FormatID(storage.DecodeUserID(write.Set.User)), cli.FormatID(write.Set.Video), write.Set.Desired, at, write.Previous, write.Stored)
+
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			write.Line, cli.FormatID(storage.DecodeUserID(write.Set.User)), cli.FormatID(write.Set.Video),
+			write.Set.Desired, at, write.Previous, write.Stored)
 	}
 	_ = table.Flush() // a failed write to a terminal cannot be reported
+
 	fmt.Fprintf(w, "\nread: %d LIKE, %d DISLIKE, %d NONE\n", r.desired[storage.Like], r.desired[storage.Dislike], r.desired[storage.None])
 	fmt.Fprintf(w, "dry run, nothing was stored: the import would add %d, switch %d and remove %d reactions\n", r.added, r.switched, r.removed)
 }
@@ -96,7 +105,8 @@ type lineProblems struct {
 
 func (p lineProblems) add(line int, problem error) {
 	kind, _, _ := strings.Cut(problem.Error(), ", have ")
-	if p.counts[kind]++; p.counts[kind] <= examplesPerProblem {
+	p.counts[kind]++
+	if p.counts[kind] <= examplesPerProblem {
 		fmt.Fprintf(p.out, "line %d: %v\n", line, problem)
 	}
 }

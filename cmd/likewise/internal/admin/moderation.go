@@ -22,7 +22,8 @@ type userClear struct {
 
 // Help implements kong.HelpProvider.
 func (*userClear) Help() string {
-	return `The user is not erased, and can still react. "likewise import --overwrite" of the file restores the reactions. Repeat the command after an interruption. It needs the rights of the write role.
+	return `The user is not erased, and can still react. "likewise import --overwrite" of the file restores the reactions.
+Repeat the command after an interruption. It needs the rights of the write role.
 
 Example:
   likewise user clear mallory --backup mallory.jsonl`
@@ -43,20 +44,24 @@ func (c *userClear) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer stop()
+
 	backup, err := transfer.OpenBackup(c.Backup)
 	if err != nil {
 		return cli.Usagef("--backup: %w", err)
 	}
 	defer backup.Close()
+
 	user, _ := storage.EncodeUserID(c.ID)
 	undone, err := transfer.Clear(ctx, store, user, backup)
 	if err != nil {
 		return explainUndo(ctx, undone, err)
 	}
+
 	err = checkUndone(std, undone, "the user is still reacting; block the account, and repeat the command")
 	if c.JSON {
 		return cmp.Or(err, cli.PrintJSON(std.Out, undone))
 	}
+
 	fmt.Fprintf(std.Out, "%d removed, %d left\n", undone.Removed, undone.Left)
 	return err
 }
@@ -71,7 +76,8 @@ type userMerge struct {
 
 // Help implements kong.HelpProvider.
 func (*userMerge) Help() string {
-	return `If the new account has reacted to a video, or has taken its reaction back, that choice stays. Repeat the command after an interruption. It needs the rights of the write role.
+	return `If the new account has reacted to a video, or has taken its reaction back, that choice stays. Repeat the command
+after an interruption. It needs the rights of the write role.
 
 Example:
   likewise user merge alice-old alice`
@@ -92,17 +98,20 @@ func (c *userMerge) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer stop()
+
 	from, _ := storage.EncodeUserID(c.Old)
 	to, _ := storage.EncodeUserID(c.New)
 	copied, undone, err := transfer.Merge{Store: store, SlotOf: slotOf, From: from, To: to}.Run(ctx)
 	if err != nil {
 		return explainUndo(ctx, undone, err)
 	}
+
 	err = checkUndone(std, undone, `the video is deleted, the new account has taken its reaction back, or the old account is still reacting; `+
 		`repeat the command, or remove the rest with "likewise user clear"`)
 	if c.JSON {
 		return cmp.Or(err, cli.PrintJSON(std.Out, map[string]int{"added": copied, "removed": undone.Removed, "left": undone.Left}))
 	}
+
 	fmt.Fprintf(std.Out, "%d added to the new account, %d removed from the old account, %d left\n", copied, undone.Removed, undone.Left)
 	return err
 }

@@ -32,7 +32,9 @@ type Reconcile struct {
 
 // Help implements kong.HelpProvider.
 func (*Reconcile) Help() string {
-	return `Recount the reactions, and correct the stored counts that differ. Nodes keep serving, and it is safe to interrupt or repeat the command. A node may show the old count for a few more seconds. The database user needs write rights, such as the write role of "migrate --roles". "likewise repairs" lists each correction afterwards.
+	return `Recount the reactions, and correct the stored counts that differ. Nodes keep serving, and it is safe to
+interrupt or repeat the command. A node may show the old count for a few more seconds. The database user needs write
+rights, such as the write role of "migrate --roles". "likewise repairs" lists each correction afterwards.
 
 Example:
   likewise reconcile --all`
@@ -69,12 +71,15 @@ func (c *Reconcile) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer store.Close()
+
 	totals := &reconcileTotals{DryRun: c.DryRun, Videos: []reconcile.Report{}}
 	videos, err := c.listVideos(ctx, std, store)
 	if err == nil {
 		err = c.checkVideos(ctx, std, reconcile.Reconciler{Store: store.DB, Actor: administrator()}, videos, totals)
 	}
-	switch err = cmp.Or(c.printTotals(std.Out, totals), err); {
+
+	printErr := c.printTotals(std.Out, totals)
+	switch err := cmp.Or(printErr, err); {
 	case err != nil:
 		return err
 	case totals.Failed > 0:
@@ -91,30 +96,38 @@ func (c *Reconcile) listVideos(ctx context.Context, std cli.Streams, store *sqls
 	if len(c.Videos) > 0 {
 		return c.Videos, nil
 	}
+
 	slots := storage.AllSlots()
 	if first, last, ok := cli.ParseSlots(c.Slots); ok {
 		slots = slots[first : last+1]
 	}
+
 	bar := cli.NewProgress(std, "listing videos", -1)
 	defer bar.Clear()
+
 	for after := c.After; ; after = videos[len(videos)-1] {
 		page, err := store.ListVideos(ctx, slots, after, pageSize)
 		if err != nil || len(page) == 0 {
 			return videos, explain(ctx, err)
 		}
+
 		videos = append(videos, page...)
 		bar.Add(len(page))
 	}
 }
 
 // checkVideos continues after the error of a single video. It stops if the database is down or may lack rows.
-func (c *Reconcile) checkVideos(ctx context.Context, std cli.Streams, r reconcile.Reconciler, videos []storage.VideoID, totals *reconcileTotals) error {
+func (c *Reconcile) checkVideos(
+	ctx context.Context, std cli.Streams, r reconcile.Reconciler, videos []storage.VideoID, totals *reconcileTotals,
+) error {
 	check := r.Reconcile
 	if c.DryRun {
 		check = r.Measure
 	}
+
 	bar := cli.NewProgress(std, "checking videos", int64(len(videos)))
 	defer bar.Clear()
+
 	for i, video := range videos {
 		report, err := check(ctx, video)
 		switch _, down := errors.AsType[*storage.UnavailableError](err); {
@@ -128,11 +141,13 @@ func (c *Reconcile) checkVideos(ctx context.Context, std cli.Streams, r reconcil
 			bar.Clear()
 			fmt.Fprintln(std.Err, err)
 		}
+
 		bar.Add(1)
 		if (i+1)%pageSize == 0 && !cli.IsTerminal(std.Err) { // after a kill, the log has a value for --after
 			fmt.Fprintf(std.Err, "%d of %d videos checked, up to %q\n", i+1, len(videos), video)
 		}
 	}
+
 	return nil
 }
 
@@ -144,6 +159,7 @@ func (c *Reconcile) addReport(w io.Writer, bar cli.Progress, totals *reconcileTo
 	} else if len(c.Videos) == 0 {
 		return
 	}
+
 	bar.Clear()
 	switch {
 	case c.JSON:
@@ -160,6 +176,7 @@ func (c *Reconcile) printTotals(w io.Writer, totals *reconcileTotals) error {
 	if c.JSON {
 		return cli.PrintJSON(w, totals)
 	}
+
 	_, err := fmt.Fprintf(w, "%s checked, %d %s\n", cli.Plural(totals.Checked, "video"), totals.Wrong, c.outcome())
 	return err
 }
@@ -185,6 +202,7 @@ func administrator() string {
 	if account, err := user.Current(); err == nil {
 		name = account.Username
 	}
+
 	host, _ := os.Hostname() // the account's name is useful without a host
 	return "administrator " + name + "@" + host
 }

@@ -22,7 +22,8 @@ type Repairs struct {
 
 // Help implements kong.HelpProvider.
 func (*Repairs) Help() string {
-	return `Print one line for each counter shard that a node or "likewise reconcile" has repaired, newest first. A video's count is the sum of its counter shards.
+	return `Print one line for each counter shard that a node or "likewise reconcile" has repaired, newest first. A video's
+count is the sum of its counter shards.
 
 Example:
   likewise repairs cat`
@@ -38,6 +39,7 @@ func (c *Repairs) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer store.Close()
+
 	repairs, err := reconcile.Reconciler{Store: store.DB}.Repairs(ctx, c.Video, reconcile.Repair{}, c.Limit)
 	switch {
 	case err != nil:
@@ -48,11 +50,13 @@ func (c *Repairs) Run(ctx context.Context, std cli.Streams) error {
 		_, err = fmt.Fprintln(std.Out, "no repairs")
 		return err
 	}
+
 	table := newTable(std.Out)
 	fmt.Fprintln(table, "time\tvideo\tshard\tlikes\tdislikes\tprobable cause\trepaired by")
 	for _, r := range repairs {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d → %d\t%d → %d\t%s\t%s\n", r.Time.UTC().Format(time.RFC3339), cli.FormatID(r.Video), r.CounterSlot,
 			r.Stored.Likes, r.Recount.Likes, r.Stored.Dislikes, r.Recount.Dislikes, r.Cause, r.Actor)
 	}
+
 	return table.Flush()
 }

@@ -25,7 +25,9 @@ type Restore struct {
 
 // Help implements kong.HelpProvider.
 func (*Restore) Help() string {
-	return `Replace Likewise's tables in one transaction, and leave all other objects alone. The tables keep their owner and their grants, and nodes can keep running. The waiting time of each deleted video starts again. The command needs pg_restore. It refuses a role that could run programs on the database server, such as a superuser.
+	return `Replace Likewise's tables in one transaction, and leave all other objects alone. The tables keep their owner and
+their grants, and nodes can keep running. The waiting time of each deleted video starts again. The command needs
+pg_restore. It refuses a role that could run programs on the database server, such as a superuser.
 
 Example:
   likewise restore likewise.dump --database-url postgres://owner@localhost/likewise`
@@ -57,7 +59,8 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 		return cli.ExplainDatabase("database-url", err)
 	}
 	if plan.Replaces && !c.Yes {
-		return cli.WithStatus(cli.StatusRefused, errors.New("the database has Likewise's tables: add --yes to replace them, and lose all changes since the backup"))
+		return cli.WithStatus(cli.StatusRefused, errors.New(
+			"the database has Likewise's tables: add --yes to replace them, and lose all changes since the backup"))
 	}
 
 	unknownIndexes, err := c.apply(ctx, store, plan)
@@ -71,7 +74,8 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 	if plan.IsNewer {
 		fmt.Fprintln(std.Err, "a newer release had migrated this database: drop the tables that it added before you upgrade again")
 	}
-	fmt.Fprintln(std.Out, `restored; now run "likewise migrate --regions NAME,...", "likewise user erase --repeat FILE" and "likewise verify --all"`)
+	fmt.Fprintln(std.Out, `restored; now run "likewise migrate --regions NAME,...", `+
+		`"likewise user erase --repeat FILE" and "likewise verify --all"`)
 	return nil
 }
 
@@ -94,7 +98,10 @@ func (c *Restore) apply(ctx context.Context, store *sqlstore.Store, plan schema.
 func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer, flags ...string) error {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "pg_restore", append(flags, "--", c.File)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), stdout, &stderr
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = stdout
+	cmd.Stderr = &stderr
+
 	switch err := cmd.Run(); {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("pg_restore is not on the PATH: install PostgreSQL's client programs")

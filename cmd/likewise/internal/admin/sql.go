@@ -30,7 +30,10 @@ Example:
 
 // Validate checks the URL, the schema's name and the survival goal.
 func (c *SQL) Validate() error {
-	return errors.Join(cli.DatabaseFlags{DatabaseURL: c.DatabaseURL, Schema: c.Schema}.Validate(), cli.CheckSurvive(c.Survive, c.DB, len(c.Regions)))
+	return errors.Join(
+		cli.DatabaseFlags{DatabaseURL: c.DatabaseURL, Schema: c.Schema}.Validate(),
+		cli.CheckSurvive(c.Survive, c.DB, len(c.Regions)),
+	)
 }
 
 // Run prints the statements.
@@ -39,14 +42,17 @@ func (c *SQL) Run(std cli.Streams) error {
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	spec := schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive)}
 	if err := spec.Validate(); err != nil { // only the goal is still unchecked
 		return cli.Usagef("--survive: %w", err)
 	}
+
 	list, err := statements.List(sqldb.Dialect(c.DB), spec, cli.DatabaseName(c.DatabaseURL))
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(std.Out, list)
 	}

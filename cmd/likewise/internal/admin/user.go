@@ -62,7 +62,8 @@ type userErase struct {
 
 // Help implements kong.HelpProvider.
 func (*userErase) Help() string {
-	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of the write role.
+	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends
+only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of the write role.
 
 A keyed hash of the id stays in the database. With the write role or a backup, an attacker can find the id by trying candidates.
 
@@ -89,17 +90,21 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer store.Close()
+
 	if c.Repeat != "" {
 		return c.repeat(ctx, std, store)
 	}
+
 	user, _ := storage.EncodeUserID(c.ID)
 	if found, err := store.ListByUser(ctx, user, sqlstore.ListEntry{}, 1); err == nil && len(found) == 0 {
 		fmt.Fprintln(std.Err, "this id has no current reaction: check its spelling. The erasure is stored anyway")
 	}
+
 	receipt, err := erasure.Request(ctx, store, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
 	if err != nil {
 		return err
 	}
+
 	return c.await(ctx, std, store, []erasure.Receipt{receipt})
 }
 
@@ -118,6 +123,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 		return cli.Usagef("--repeat: %w", err)
 	}
 	defer log.Close()
+
 	receipts, damaged, err := erasure.ReadReceipts(ctx, store, log)
 	if err != nil {
 		return explain(ctx, err)
@@ -126,34 +132,47 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 		return cli.WithStatus(cli.StatusRefused, errors.New("the log has no receipt of this installation, so nothing was erased; "+
 			"if users were erased, give the uncompressed logs of all nodes"))
 	}
-	bar, searched := cli.NewProgress(std, "searching for the users", -1), 0
+
+	bar := cli.NewProgress(std, "searching for the users", -1)
+	searched := 0
 	found, err := erasure.Repeat(ctx, store, receipts, func() {
-		if searched++; searched%pageSize == 0 {
+		searched++
+		if searched%pageSize == 0 {
 			bar.Add(pageSize)
 		}
 	})
-	if bar.Clear(); err != nil {
+	bar.Clear()
+	if err != nil {
 		return fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
 	}
+
 	fmt.Fprintf(c.textStreams(std).Out, "%s in the log, %d to erase again\n", cli.Plural(len(receipts), "erased user"), found)
+
 	if err := c.await(ctx, std, store, receipts); err != nil || len(damaged) == 0 {
 		return err
 	}
-	return cli.WithStatus(cli.StatusRefused, fmt.Errorf("skipped %s, the first in line %d", cli.Plural(len(damaged), "damaged receipt"), damaged[0]))
+
+	return cli.WithStatus(cli.StatusRefused, fmt.Errorf("skipped %s, the first in line %d",
+		cli.Plural(len(damaged), "damaged receipt"), damaged[0]))
 }
 
 // await waits until the nodes have carried out the erasures, and prints the result.
 func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
-	fmt.Fprintln(std.Err, `the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
+	fmt.Fprintln(std.Err,
+		`the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
 	bar := cli.NewProgress(std, "erasing", int64(len(receipts)))
+
 	for done := 0; ; storage.Sleep(ctx, erasurePollInterval) {
 		incomplete, result, err := erasure.Progress(ctx, store, receipts)
 		if err != nil {
 			bar.Clear()
-			return fmt.Errorf("stopped waiting for the nodes, with %d of %s complete: %w", done, cli.Plural(len(receipts), "erasure"), explain(ctx, err))
+			return fmt.Errorf("stopped waiting for the nodes, with %d of %s complete: %w",
+				done, cli.Plural(len(receipts), "erasure"), explain(ctx, err))
 		}
+
 		done = len(receipts) - incomplete
-		if bar.Set(int64(done)); incomplete == 0 {
+		bar.Set(int64(done))
+		if incomplete == 0 {
 			return c.printResult(std, receipts, result)
 		}
 	}
@@ -167,6 +186,7 @@ func (c *userErase) printResult(std cli.Streams, receipts []erasure.Receipt, res
 		}
 		return cli.PrintJSON(std.Out, map[string]any{"receipts": texts, "retained_until": result.RetainedUntil, "warning": result.Warning})
 	}
+
 	fmt.Fprintln(std.Err, "the reactions are undone")
 	if until := result.RetainedUntil; until != nil {
 		fmt.Fprintln(std.Err, "a keyed hash of the id stays; the last rows with the id itself expire at", until.UTC().Format(time.RFC3339))
@@ -174,5 +194,6 @@ func (c *userErase) printResult(std cli.Streams, receipts []erasure.Receipt, res
 	if result.Warning != "" {
 		fmt.Fprintln(std.Err, "warning:", result.Warning)
 	}
+
 	return nil
 }

@@ -36,7 +36,9 @@ type Verify struct {
 
 // Help implements kong.HelpProvider.
 func (*Verify) Help() string {
-	return `Recount the reactions in the database, and compare the stored counts with the recount. The command needs only the database. With --addr, it also checks the counts that these nodes show. On the demo's database, it checks the demo's nodes. Exit status 1 means that a count differs; "likewise reconcile" repairs it.
+	return `Recount the reactions in the database, and compare the stored counts with the recount. The command needs only
+the database. With --addr, it also checks the counts that these nodes show. On the demo's database, it checks the demo's
+nodes. Exit status 1 means that a count differs; "likewise reconcile" repairs it.
 
 Example:
   likewise verify --all`
@@ -53,6 +55,7 @@ func (c *Verify) Validate() error {
 	if c.CA != "" && !slices.ContainsFunc(c.Addr, func(addr string) bool { return strings.HasPrefix(addr, "https://") }) {
 		return cli.FlagErrorf("ca", "needs --addr https://host:port")
 	}
+
 	return checkVideoIDs(c.Videos...)
 }
 
@@ -66,23 +69,28 @@ func (c *Verify) Run(ctx context.Context, std cli.Streams) error {
 			return err
 		}
 		defer node.Close()
+
 		verifier.Nodes[name] = countsClient{likewisev1connect.NewReactionServiceClient(node, node.URL), node}
 	}
+
 	store, err := c.Open(ctx, sqlstore.Config{ReadOnly: true})
 	if err != nil {
 		return err
 	}
 	defer store.Close()
 	verifier.Store = store
+
 	nodes := slices.AppendSeq([]string{}, maps.Keys(addrs))
 	slices.Sort(nodes)
 	if !c.JSON {
 		fmt.Fprintln(std.Out, describeSources(nodes))
 	}
+
 	report, err := c.compare(ctx, std, verifier)
 	if err != nil && ctx.Err() == nil {
 		return explain(ctx, err)
 	}
+
 	return cmp.Or(c.print(std.Out, nodes, report), explain(ctx, err), verdict(report))
 }
 
@@ -96,12 +104,14 @@ func (c *Verify) selectNodes() (addrs map[string]string, scopes []string) {
 		}
 		return addrs, nil
 	}
+
 	demo, _ := cli.RunningDemo() // without a demo, opening the database fails
 	for _, region := range demo.Regions {
 		for i, addr := range region.Addrs {
 			addrs[fmt.Sprintf("%s-%d", region.Name, i+1)] = addr
 		}
 	}
+
 	return addrs, []string{auth.ScopeService}
 }
 
@@ -112,7 +122,9 @@ type countsClient struct {
 }
 
 // BatchGetCounts is the only method that a [verify.Verifier] calls.
-func (c countsClient) BatchGetCounts(ctx context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
+func (c countsClient) BatchGetCounts(
+	ctx context.Context, req *likewisev1.BatchGetCountsRequest,
+) (*likewisev1.BatchGetCountsResponse, error) {
 	return cli.Call(ctx, c.node, c.ReactionServiceClient.BatchGetCounts, req)
 }
 
@@ -127,24 +139,36 @@ func describeSources(nodes []string) string {
 func (c *Verify) compare(ctx context.Context, std cli.Streams, verifier verify.Verifier) (verify.Report, error) {
 	bar := cli.NewProgress(std, "checking videos", -1)
 	defer bar.Clear()
+
 	if c.All {
 		return verifier.All(ctx, func(checked int) { bar.Set(int64(checked)) })
 	}
+
 	report, err := verifier.Videos(ctx, c.Videos)
 	if err != nil {
 		return verify.Report{Rows: []verify.Row{}}, err
 	}
+
 	return report, nil
 }
 
 func (c *Verify) print(w io.Writer, nodes []string, report verify.Report) error {
-	rows, differ := report.Rows, len(report.Wrong())
+	rows := report.Rows
+	differ := len(report.Wrong())
 	if c.All {
 		rows = report.Wrong()
 	}
+
 	if c.JSON {
-		return cli.PrintJSON(w, map[string]any{"nodes": nodes, "checked": report.Checked, "differ": differ, "changing": report.Changing(), "videos": rows})
+		return cli.PrintJSON(w, map[string]any{
+			"nodes":    nodes,
+			"checked":  report.Checked,
+			"differ":   differ,
+			"changing": report.Changing(),
+			"videos":   rows,
+		})
 	}
+
 	table := newTable(w)
 	if len(rows) > 0 {
 		fmt.Fprintln(table, "video\tsource\tlikes\tdislikes\tresult")
@@ -152,6 +176,7 @@ func (c *Verify) print(w io.Writer, nodes []string, report verify.Report) error 
 	for _, row := range rows {
 		printRow(table, row)
 	}
+
 	fmt.Fprintf(table, "%s checked, %d differ\n", cli.Plural(report.Checked, "video"), differ)
 	if n := report.Changing(); n > 0 && len(nodes) > 0 {
 		fmt.Fprintf(table, "%s changed too fast to check the nodes' counts\n", cli.Plural(n, "video"))
@@ -159,6 +184,7 @@ func (c *Verify) print(w io.Writer, nodes []string, report verify.Report) error 
 	if report.DislikesHidden {
 		fmt.Fprintf(table, "a node hides dislikes; to check them too, give a --token with the scope %s\n", auth.ScopeService)
 	}
+
 	return table.Flush()
 }
 
@@ -167,19 +193,24 @@ func printRow(table io.Writer, row verify.Row) {
 	line := func(source string, likes int64, dislikes any, result string) {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%v\t%s\n", cli.FormatID(row.Video), source, likes, dislikes, result)
 	}
+
 	result := map[bool]string{true: "equal", false: "DIFFERS"}
 	line("recount", row.Recount.Likes, row.Recount.Dislikes, "")
 	line("stored", row.Stored.Likes, row.Stored.Dislikes, result[row.Stored == row.Recount])
+
 	for _, shown := range row.Shown {
-		dislikes, outcome := any("hidden"), result[shown.Drift(row.Recount) == 0]
+		dislikes := any("hidden")
+		outcome := result[shown.Drift(row.Recount) == 0]
 		if shown.Dislikes != nil {
 			dislikes = *shown.Dislikes
 		}
 		if row.Changing {
 			outcome = "changing"
 		}
+
 		line("node "+shown.Node, shown.Likes, dislikes, outcome)
 	}
+
 	if row.Deleted {
 		fmt.Fprintf(table, "%s\tnodes\t-\t-\tdeleted\n", cli.FormatID(row.Video))
 	}
@@ -195,6 +226,7 @@ func verdict(report verify.Report) error {
 		}
 		unavailable = cmp.Or(unavailable, row.Unavailable)
 	}
+
 	switch {
 	case len(storedWrong) > 0:
 		return cli.WithStatus(cli.StatusRefused, fmt.Errorf("the stored counts of %s are wrong; to repair them, run on the same database: %s",
@@ -214,6 +246,7 @@ func repairCommand(videos []string) string {
 	if len(videos) > maxNamedVideos {
 		return "likewise reconcile --all"
 	}
+
 	words := []string{"likewise", "reconcile"}
 	if slices.ContainsFunc(videos, func(video string) bool { return strings.HasPrefix(video, "-") }) {
 		words = append(words, "--")
@@ -221,5 +254,6 @@ func repairCommand(videos []string) string {
 	for _, video := range videos {
 		words = append(words, shellQuote(video))
 	}
+
 	return strings.Join(words, " ")
 }

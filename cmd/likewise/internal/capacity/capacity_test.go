@@ -31,7 +31,7 @@ func TestCapacity(t *testing.T) {
 		"--survive zone":                                   {"about 92 ms", "446TB"}, // 80 + 2 × (2.2 + 2 × 2)
 		"--survive zone --region-count 4":                  {"535TB"},
 		"--region-count 2":                                 {"--survive zone", "356TB"},
-		"--changes-per-day 10G":                            {"Raise serve's --commit-batch"},
+		"--changes-per-day 10G":                            {"Shorten commits with --survive zone"},
 		"--db postgres":                                    {"9 + 6 + 6", "9 for writes", "155TB of data, 464TB", "about 89 ms", "about 740 ms", "exceed the 35TB"},
 		"--changes-per-core 2.5k --db-changes-per-core 1k": {"9 + 9 + 9", "93 for writes", "2.5k changes a second (your flag)"},
 		"--db postgres --region-count 1 --changes-per-day 20k --reads-per-day 1M": {

@@ -29,16 +29,17 @@ type Command struct {
 	Survive     *string       `enum:"zone,region" placeholder:"GOAL" help:"Let CockroachDB survive the loss of a zone or of a region. Default: region with three or more regions, else zone."`
 	NodeCores   int           `default:"4" placeholder:"N" help:"Give each Likewise node this many CPU cores."`
 
-	ChangesPerCore   quantity  `default:"4.2k" placeholder:"N" help:"Assume that one core of a node serves this many changes a second. BENCHMARKS.md has the measurement."`
-	ReadsPerCore     quantity  `default:"8.9k" placeholder:"N" help:"Assume that one core of a node serves this many count reads a second. BENCHMARKS.md has the measurement."`
-	DBChangesPerCore *quantity `name:"db-changes-per-core" placeholder:"N" help:"Assume that one core of the database commits this many changes a second. Default: 10.5k on PostgreSQL, from BENCHMARKS.md; unknown on CockroachDB."`
+	ChangesPerCore   quantity `placeholder:"N" help:"Assume that one core of a node serves this many changes a second. Default: as in BENCHMARKS.md."`
+	ReadsPerCore     quantity `placeholder:"N" help:"Assume that one core of a node serves this many count reads a second. Default: as in BENCHMARKS.md."`
+	DBChangesPerCore quantity `name:"db-changes-per-core" placeholder:"N" help:"Assume that one core of the database commits this many changes a second. Default: as in BENCHMARKS.md on PostgreSQL, unknown on CockroachDB."`
 
 	JSON bool `name:"json" help:"Print the estimate as JSON."`
 }
 
 // Help returns the command's description and example.
 func (*Command) Help() string {
-	return `The command only calculates, and connects to no server. Write a large number as 500M, 500e6 or 500000000: k is a thousand, M a million, and G a billion. BENCHMARKS.md says how to measure the rates of your own machines.
+	return `The command only calculates, and connects to no server. Write a large number as 500M, 500e6 or 500000000: k is a
+thousand, M a million, and G a billion. BENCHMARKS.md says how to measure the rates of your own machines.
 
 Example:
   likewise capacity --changes-per-day 20M --reads-per-day 100M --db postgres`
@@ -52,6 +53,7 @@ func (c *Command) Validate() error {
 	case c.survivesRegion() && c.RegionCount < 3:
 		return cli.FlagErrorf("survive", "region needs a --region-count of at least 3")
 	}
+
 	return errors.Join(
 		cli.CheckRange("peak-factor", c.PeakFactor, 1, 1000),
 		cli.CheckRange("hot-share", c.HotShare, 0, 1),
@@ -68,15 +70,20 @@ func (c *Command) Run(std cli.Streams) error {
 	if c.DB == "postgres" {
 		db = c.postgres()
 	}
+
 	e := c.estimate(db)
-	e.Measured, e.Assumed = c.measurements(db), c.assumptions(db)
+	e.Measured = c.measurements(db)
+	e.Assumed = c.assumptions(db)
+
 	if c.JSON {
 		return cli.PrintJSON(std.Out, e)
 	}
+
 	printList(std.Out, "Estimate for "+cli.Plural(c.RegionCount, "region")+" on "+db.name, c.figures(e))
 	printList(std.Out, "\nMeasured", e.Measured)
 	printList(std.Out, "\nAssumed", e.Assumed)
 	printList(std.Out, "\nWarnings", e.Warnings)
+
 	return nil
 }
 
@@ -94,14 +101,18 @@ func (c *Command) figures(e estimate) []string {
 	if e.DatabaseCores > 0 {
 		databaseCores = fmt.Sprintf("%d for writes", e.DatabaseCores)
 	}
+
 	nodes := strings.ReplaceAll(strings.Trim(fmt.Sprint(e.Nodes), "[]"), " ", " + ")
+
 	return []string{
 		fmt.Sprintf("Changes          %s a day, %s a second at peak", short(c.ChangesPerDay), short(e.PeakChanges)),
 		fmt.Sprintf("Count reads      %s a day, %s a second at peak", short(c.ReadsPerDay), short(e.PeakReads)),
-		fmt.Sprintf("Hottest video    %s changes a second at peak, in %s", short(e.HotVideoChanges), cli.Plural(e.HotVideoShards, "counter shard")),
+		fmt.Sprintf("Hottest video    %s changes a second at peak, in %s",
+			short(e.HotVideoChanges), cli.Plural(e.HotVideoShards, "counter shard")),
 		fmt.Sprintf("Nodes by region  %s, each with %s", nodes, cli.Plural(c.NodeCores, "core")),
 		"Database cores   " + databaseCores,
-		fmt.Sprintf("Reactions        %s rows after %s", strings.NewReplacer("G", " billion", "T", " trillion").Replace(short(e.Reactions)), cli.Plural(c.Years, "year")),
+		fmt.Sprintf("Reactions        %s rows after %s",
+			strings.NewReplacer("G", " billion", "T", " trillion").Replace(short(e.Reactions)), cli.Plural(c.Years, "year")),
 		fmt.Sprintf("Disk space       %sB of data, %sB with replication", short(e.DataBytes), short(e.DiskBytes)),
 		fmt.Sprintf("Write latency    about %d ms at peak (calculated, not measured)", e.WriteLatencyMS),
 		fmt.Sprintf("Count staleness  about %d ms for a popular video", e.CountStalenessMS),
@@ -117,9 +128,10 @@ func printList(w io.Writer, title string, lines []string) {
 // measurements lists each rate with its source.
 func (c *Command) measurements(db database) []string {
 	databaseRate := "Nothing was measured on CockroachDB."
-	if rate := cmp.Or(c.DBChangesPerCore, &db.changesPerCore); *rate > 0 {
-		databaseRate = describeRate("the database", "batched changes", *rate, db.changesPerCore)
+	if c.DBChangesPerCore > 0 || db.changesPerCore > 0 {
+		databaseRate = describeRate("the database", "batched changes", c.DBChangesPerCore, db.changesPerCore)
 	}
+
 	return []string{
 		describeRate("a node", "changes", c.ChangesPerCore, measuredChangesPerCore),
 		describeRate("a node", "count reads", c.ReadsPerCore, measuredReadsPerCore),
@@ -127,12 +139,14 @@ func (c *Command) measurements(db database) []string {
 	}
 }
 
-func describeRate(server, calls string, rate, published quantity) string {
+// describeRate names the rate in use and its source. flag is 0 if the operator gave no rate.
+func describeRate(server, calls string, flag, measured quantity) string {
 	source := "your flag"
-	if rate == published {
+	if flag == 0 {
 		source = "on PostgreSQL, see BENCHMARKS.md"
 	}
-	return fmt.Sprintf("One core of %s serves %s %s a second (%s).", server, short(rate), calls, source)
+
+	return fmt.Sprintf("One core of %s serves %s %s a second (%s).", server, short(cmp.Or(flag, measured)), calls, source)
 }
 
 // assumptions lists the inputs of the formulas that are not measured.
@@ -140,10 +154,12 @@ func (c *Command) assumptions(db database) []string {
 	return []string{
 		fmt.Sprintf("The peak is %g times the average load. One video receives %.3g%% of the changes at peak.", c.PeakFactor, 100*c.HotShare),
 		fmt.Sprintf("Cores are %g%% busy at peak. Each region has at least %d nodes. Regions are %s apart.", 100*utilization, minNodes, c.RTT),
-		fmt.Sprintf("A slot can commit once in %s. The follower lags %s, and the count cache %s.", db.batchInterval, db.followerLag, cacheRefresh),
+		fmt.Sprintf("A slot can commit once in %s. The follower lags %s, and the count cache %s.",
+			db.batchInterval, db.followerLag, cacheRefresh),
 		fmt.Sprintf("%g%% of the changes add a reaction. Every change has an idempotency key.", 100*newReactionShare),
 		fmt.Sprintf("The change log is kept for %d days, and idempotency records for 24 hours.", changeLogDays),
-		fmt.Sprintf("A reaction takes %g bytes, a change %g, and an idempotency record %g, if user ids are UUIDs and video ids have 11 bytes.", db.reactionBytes, db.changeBytes, db.idempotencyBytes),
+		fmt.Sprintf("A reaction takes %g bytes, a change %g, and an idempotency record %g, "+
+			"if user ids are UUIDs and video ids have 11 bytes.", db.reactionBytes, db.changeBytes, db.idempotencyBytes),
 		"Disk space omits counter shards, dead rows, compression and backups.",
 	}
 }
@@ -152,8 +168,10 @@ func (c *Command) assumptions(db database) []string {
 func short[T ~float64](n T) string {
 	suffixes := []string{"", "k", "M", "G", "T", "P", "E", "Z", "Y"}
 	for n >= 999.5 && len(suffixes) > 1 {
-		n, suffixes = n/1000, suffixes[1:]
+		n /= 1000
+		suffixes = suffixes[1:]
 	}
+
 	return fmt.Sprintf("%.3g%s", float64(n), suffixes[0])
 }
 
@@ -167,6 +185,7 @@ func (q *quantity) UnmarshalText(text []byte) error {
 	if inRange := n >= 1 && n <= 1e15; err != nil || !inRange {
 		return fmt.Errorf("want a number from 1 to 1000T, such as 500M, 500e6 or 500000000, have %q", text)
 	}
+
 	*q = quantity(n)
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 // Limits of Likewise and PostgreSQL.
 const (
 	hotThreshold     = 0.5        // concurrent writes of a video at one node, from which each slot gets a counter shard
-	maxBatch         = 512        // serve's default --commit-batch
+	maxBatch         = 512        // writes in one transaction
 	maxTableBytes    = 8192 << 32 // PostgreSQL's limit for one table, without its indexes
 	reactionRowBytes = 116        // on PostgreSQL, without indexes
 )
@@ -69,13 +69,20 @@ type database struct {
 // postgres describes one primary, and a standby in each other region.
 func (c *Command) postgres() database {
 	db := database{
-		name: "PostgreSQL", homeRegions: 1, replication: c.RegionCount, changesPerCore: measuredDBChangesPerCore,
-		batchInterval: time.Duration(float64(transactionTime) / (1 - utilization)), // includes the wait for a busy core
-		reactionBytes: 337, changeBytes: 180, idempotencyBytes: 377,
+		name:             "PostgreSQL",
+		homeRegions:      1,
+		replication:      c.RegionCount,
+		changesPerCore:   measuredDBChangesPerCore,
+		batchInterval:    time.Duration(float64(transactionTime) / (1 - utilization)), // includes the wait for a busy core
+		reactionBytes:    337,
+		changeBytes:      180,
+		idempotencyBytes: 377,
 	}
+
 	if c.RegionCount > 1 {
 		db.followerLag = 400*time.Millisecond + c.RTT/2 // two intervals of the heartbeat, and the way from the primary
 	}
+
 	return db
 }
 
@@ -83,28 +90,34 @@ func (c *Command) postgres() database {
 // A write transaction needs one quorum to commit, and a second quorum to release the slot's lock.
 func (c *Command) cockroach() database {
 	db := database{
-		name: "CockroachDB with --survive zone", homeRegions: c.RegionCount,
-		followerLag:   4200 * time.Millisecond, // follower_read_timestamp()
-		replication:   3 + (c.RegionCount - 1), // three voting replicas in the home region
-		batchInterval: transactionTime + 2*zoneQuorum,
-		reactionBytes: 194, changeBytes: 126, idempotencyBytes: 176,
+		name:             "CockroachDB with --survive zone",
+		homeRegions:      c.RegionCount,
+		followerLag:      4200 * time.Millisecond, // follower_read_timestamp()
+		replication:      3 + (c.RegionCount - 1), // three voting replicas in the home region
+		batchInterval:    transactionTime + 2*zoneQuorum,
+		reactionBytes:    194,
+		changeBytes:      126,
+		idempotencyBytes: 176,
 	}
+
 	if c.survivesRegion() {
 		db.name = "CockroachDB with --survive region"
 		db.replication = max(5, 2+(c.RegionCount-1)) // five voting replicas, two of them in the home region
 		db.batchInterval = transactionTime + 2*max(c.RTT, zoneQuorum)
 	}
+
 	return db
 }
 
 func (c *Command) estimate(db database) estimate {
 	e := estimate{PeakChanges: c.peak(c.ChangesPerDay), PeakReads: c.peak(c.ReadsPerDay), Nodes: c.nodes(db), Warnings: []string{}}
-	if rate := cmp.Or(c.DBChangesPerCore, &db.changesPerCore); *rate > 0 {
-		e.DatabaseCores = int(math.Ceil(e.PeakChanges / float64(*rate) / utilization))
+	if rate := cmp.Or(c.DBChangesPerCore, db.changesPerCore); rate > 0 {
+		e.DatabaseCores = int(math.Ceil(e.PeakChanges / float64(rate) / utilization))
 	}
 
 	// A video has one counter shard in each home region. Once its writes overlap, it has one in each slot.
-	e.HotVideoChanges, e.HotVideoShards = e.PeakChanges*c.HotShare, db.homeRegions
+	e.HotVideoChanges = e.PeakChanges * c.HotShare
+	e.HotVideoShards = db.homeRegions
 	if e.HotVideoChanges/float64(db.homeRegions*e.Nodes[0])*db.batchInterval.Seconds() >= hotThreshold {
 		e.HotVideoShards = storage.Slots
 	}
@@ -126,8 +139,10 @@ func (c *Command) estimate(db database) estimate {
 		e.Warnings = append(e.Warnings, "The reactions exceed the 35TB that PostgreSQL can store in one table. Try --db cockroach.")
 	}
 	if c.DB == "cockroach" && e.PeakChanges/storage.Slots*db.batchInterval.Seconds() > maxBatch {
-		e.Warnings = append(e.Warnings, "At peak, a slot receives more changes than its transactions can hold. Raise serve's --commit-batch.")
+		e.Warnings = append(e.Warnings, "At peak, a slot receives more changes than its transactions can hold. "+
+			"Shorten commits with --survive zone, or with closer regions.")
 	}
+
 	return e
 }
 
@@ -139,17 +154,21 @@ func (c *Command) peak(perDay quantity) float64 {
 // nodes returns the number of nodes in each region. Each region receives an equal share of the calls.
 // A forwarded change costs CPU time twice: in the region that receives it, and in its home region.
 func (c *Command) nodes(db database) []int {
-	changes, reads := c.peak(c.ChangesPerDay), c.peak(c.ReadsPerDay)
+	changeCores := c.peak(c.ChangesPerDay) / float64(cmp.Or(c.ChangesPerCore, measuredChangesPerCore))
+	readCores := c.peak(c.ReadsPerDay) / float64(cmp.Or(c.ReadsPerCore, measuredReadsPerCore))
+
 	nodes := make([]int, c.RegionCount)
 	for region := range nodes {
 		homeShare := 0.0
 		if region < db.homeRegions {
 			homeShare = 1 / float64(db.homeRegions)
 		}
-		committed := changes * homeShare
-		forwarded := changes / float64(c.RegionCount) * (1 - homeShare)
-		cores := (committed+forwarded)/float64(c.ChangesPerCore) + reads/float64(c.RegionCount)/float64(c.ReadsPerCore)
+
+		committed := changeCores * homeShare
+		forwarded := changeCores / float64(c.RegionCount) * (1 - homeShare)
+		cores := committed + forwarded + readCores/float64(c.RegionCount)
 		nodes[region] = max(minNodes, int(math.Ceil(cores/utilization/float64(c.NodeCores))))
 	}
+
 	return nodes
 }

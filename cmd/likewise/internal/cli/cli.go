@@ -28,14 +28,17 @@ type Streams struct{ Out, Err io.Writer }
 
 // Run parses args into grammar, runs the selected command, and returns the exit status. It prints an error as one line.
 func Run(ctx context.Context, grammar any, args []string, std Streams, options ...kong.Option) int {
-	parser, err := NewParser(grammar, append(options, kong.Writers(std.Out, std.Err), kong.Bind(std), kong.BindTo(ctx, (*context.Context)(nil)))...)
+	options = append(options, kong.Writers(std.Out, std.Err), kong.Bind(std), kong.BindTo(ctx, (*context.Context)(nil)))
+	parser, err := NewParser(grammar, options...)
 	if err != nil {
 		return report(std, nil, err)
 	}
+
 	// kong would replace invalid bytes with U+FFFD, so a command would use another id.
 	if i := slices.IndexFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }); i >= 0 {
 		return report(std, nil, Usagef("argument %d is not UTF-8", i+1))
 	}
+
 	args, showAll := normalizeArgs(args)
 	if traced, _ := kong.Trace(parser, args); wantsHelp(traced) {
 		if !showAll {
@@ -43,10 +46,12 @@ func Run(ctx context.Context, grammar any, args []string, std Streams, options .
 		}
 		return report(std, traced, traced.PrintUsage(false))
 	}
+
 	parsed, err := parser.Parse(args)
 	if failed, ok := errors.AsType[*kong.ParseError](err); ok {
 		return report(std, failed.Context, WithStatus(StatusUsage, err))
 	}
+
 	return report(std, parsed, parsed.Run())
 }
 
@@ -84,16 +89,21 @@ func ignoreCaseOfEnums(parser *kong.Kong) error {
 		if value, ok := node.(*kong.Value); ok && value.Enum != "" {
 			mapper := value.Mapper
 			value.Mapper = kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
-				err := mapper.Decode(ctx, target)
+				if err := mapper.Decode(ctx, target); err != nil {
+					return err
+				}
+
 				text := reflect.Indirect(target) // an optional flag is a pointer
 				for _, word := range value.EnumSlice() {
 					if text.Kind() == reflect.String && strings.EqualFold(word, text.String()) {
 						text.SetString(word)
 					}
 				}
-				return err
+
+				return nil
 			})
 		}
+
 		return next(nil)
 	})
 }
@@ -106,7 +116,9 @@ func report(std Streams, parsed *kong.Context, err error) int {
 	if isBrokenPipe(std.Out, err) {
 		return StatusBrokenPipe
 	}
-	text, command := hideSecret(err.Error()), "likewise"
+
+	text := hideSecret(err.Error())
+	command := "likewise"
 	if parsed != nil && parsed.Selected() != nil {
 		command = parsed.Selected().FullPath()
 		for node := parsed.Selected(); node.Parent != nil; node = node.Parent {
@@ -114,12 +126,16 @@ func report(std Streams, parsed *kong.Context, err error) int {
 		}
 		text += variableNote(parsed, err)
 	}
+
 	status := StatusOf(err)
 	if status == StatusUsage {
 		text += fmt.Sprintf("; see %q", command+" --help")
 	}
-	text = strings.NewReplacer(":\n  ", ": ", ":\n\t", ": ", "\n\t", "; ", "\n", "; ", "\r", "").Replace(text) // libraries and errors.Join write several lines
+
+	// Libraries and errors.Join write several lines.
+	text = strings.NewReplacer(":\n  ", ": ", ":\n\t", ": ", "\n\t", "; ", "\n", "; ", "\r", "").Replace(text)
 	fmt.Fprintf(std.Err, "likewise: %s\n", text)
+
 	return status
 }
 
@@ -129,5 +145,6 @@ func hideSecret(text string) string {
 	if quoted == nil {
 		return text
 	}
+
 	return strings.ReplaceAll(text, quoted[1], "(hidden)")
 }

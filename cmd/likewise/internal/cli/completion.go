@@ -26,7 +26,8 @@ Example:
 func (c *Completion) Run(parsed *kong.Context, std Streams) error {
 	if c.Line == "" {
 		_, err := fmt.Fprintln(std.Out, map[string]string{
-			"bash": `_likewise() { COMPREPLY=($(likewise completion bash --line="${COMP_LINE:0:COMP_POINT}")); }; complete -o default -F _likewise likewise`,
+			"bash": `_likewise() { COMPREPLY=($(likewise completion bash --line="${COMP_LINE:0:COMP_POINT}")); }
+complete -o default -F _likewise likewise`,
 			// From a file in fpath, zsh runs this script as the function _likewise, at the first completion.
 			"zsh": `#compdef likewise
 _likewise() { compadd -- $(likewise completion zsh --line="${words[1,CURRENT]}") || _files; }
@@ -35,6 +36,7 @@ if [[ $funcstack[1] == _likewise ]]; then _likewise; else compdef _likewise like
 		}[c.Shell])
 		return err
 	}
+
 	start := strings.LastIndex(c.Line, " ") + 1
 	prefix := c.Line[start:]
 	for _, word := range nextWords(parsed.Model.Node, strings.Fields(c.Line[:start])) {
@@ -42,6 +44,7 @@ if [[ $funcstack[1] == _likewise ]]; then _likewise; else compdef _likewise like
 			fmt.Fprintln(std.Out, word)
 		}
 	}
+
 	return nil
 }
 
@@ -52,19 +55,23 @@ func nextWords(command *kong.Node, typed []string) (words []string) {
 			command = command.Children[i]
 		}
 	}
+
 	for _, flag := range slices.Concat(command.AllFlags(true)...) {
 		if !flag.IsBool() && len(typed) > 0 && typed[len(typed)-1] == "--"+flag.Name {
 			return flag.EnumSlice()
 		}
 		words = append(words, "--"+flag.Name)
 	}
+
 	for _, child := range command.Children {
 		if !child.Hidden {
 			words = append(words, child.Name)
 		}
 	}
+
 	for _, argument := range command.Positional {
 		words = append(words, argument.EnumSlice()...)
 	}
+
 	return words
 }

@@ -33,6 +33,7 @@ func configurableFlags(app *kong.Application) (flags []*kong.Flag) {
 			flags = append(flags, command.Flags...)
 		}
 	}
+
 	return slices.DeleteFunc(flags, func(f *kong.Flag) bool { return f.Tag.Has("lineonly") })
 }
 
@@ -43,19 +44,23 @@ func loadSettings(parsed *kong.Context, element *kong.Path) error {
 	if flag == nil {
 		return nil
 	}
+
 	if element.Command.Name == "serve" {
 		if err := checkVariables(parsed.Model); err != nil {
 			return err
 		}
 	}
+
 	path, _ := parsed.FlagValue(flag).(string)
 	if path == "" {
 		return nil
 	}
+
 	file, err := readConfig(path, parsed.Model)
 	if err != nil {
 		return FlagErrorf("config", "%w", err)
 	}
+
 	parsed.AddResolver(kong.ResolverFunc(file.resolve))
 	return nil
 }
@@ -69,6 +74,7 @@ func readConfig(path string, app *kong.Application) (configFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var file configFile
 	decoder := yaml.NewDecoder(bytes.NewReader(raw))
 	if err := decoder.Decode(&file); err != nil && !errors.Is(err, io.EOF) { // Decode rejects a repeated key
@@ -77,12 +83,14 @@ func readConfig(path string, app *kong.Application) (configFile, error) {
 	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
 		return nil, fmt.Errorf("%s: want one YAML document", path)
 	}
+
 	var known []string
 	for _, flag := range configurableFlags(app) {
 		if flag.Name != "config" {
 			known = append(known, flag.Name)
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(file)) {
 		if slices.Contains(known, key) {
 			continue
@@ -92,6 +100,7 @@ func readConfig(path string, app *kong.Application) (configFile, error) {
 		}
 		return nil, fmt.Errorf("%s: %s is not a flag that a file can set", path, key)
 	}
+
 	return file, nil
 }
 
@@ -102,6 +111,7 @@ func (f configFile) resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 	if !ok || setVariable(flag) != "" {
 		return nil, nil
 	}
+
 	var list []string
 	var value *string
 	switch {

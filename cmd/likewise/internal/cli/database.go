@@ -27,7 +27,8 @@ func (f DatabaseFlags) Validate() error {
 
 // Open connects with cfg, whose URL and schema it sets, and checks the schema's version. The caller closes the Store.
 func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore.Store, error) {
-	cfg.URL, cfg.Schema = f.DatabaseURL, sqldb.SchemaName(f.Schema)
+	cfg.URL = f.DatabaseURL
+	cfg.Schema = sqldb.SchemaName(f.Schema)
 	if cfg.URL == "" {
 		demo, ok := RunningDemo()
 		if !ok {
@@ -35,14 +36,17 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 		}
 		cfg.URL = demo.DatabaseURL
 	}
+
 	store, err := sqlstore.Open(ctx, cfg)
 	if err != nil {
 		return nil, ExplainDatabase("database-url", err)
 	}
+
 	if err := store.CheckVersion(ctx); err != nil {
 		store.Close()
 		return nil, ExplainDatabase("database-url", err)
 	}
+
 	return store, nil
 }
 
@@ -66,9 +70,11 @@ func ParseRegions(names []string) (regions []routing.Region, _ error) {
 		}
 		regions = append(regions, region)
 	}
+
 	if n := len(regions); n < 1 || n > storage.Slots {
 		return nil, FlagErrorf("regions", "want 1 to %d names, have %d", storage.Slots, n)
 	}
+
 	return regions, nil
 }
 
@@ -80,6 +86,7 @@ func ExplainDatabase(flag string, err error) error {
 	if foreign, ok := errors.AsType[*schema.ForeignTableError](err); ok {
 		return FlagErrorf("schema", "%w; nothing was changed: give Likewise a schema of its own, such as --schema likes", foreign)
 	}
+
 	switch failed, ok := errors.AsType[*sqldb.ConnectError](err); {
 	case errors.Is(err, sqldb.ErrNoSchema):
 		return FlagErrorf(flag, `the database has no Likewise tables: run "likewise migrate" on it, or correct --schema`)
@@ -97,18 +104,22 @@ func connectAdvice(err *sqldb.ConnectError) string {
 	if err.Reason == sqldb.ReasonNoRights && len(err.Missing) > 0 {
 		return "GRANT these TO " + quote(err.User)
 	}
+
 	advice, ok := map[sqldb.ConnectReason]string{
-		sqldb.ReasonUnreachable:        "start it, or correct host and port",
-		sqldb.ReasonStarting:           "try again once it is up",
-		sqldb.ReasonTLS:                "correct sslmode and sslrootcert in the URL, or the server's certificate",
-		sqldb.ReasonWrongPassword:      "correct user and password, or this host's line in pg_hba.conf",
-		sqldb.ReasonNoDatabase:         fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quote(err.Database)),
-		sqldb.ReasonNoRights:           `a node's role gets its rights from "likewise migrate --roles"; the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), and CREATEROLE for --roles`,
+		sqldb.ReasonUnreachable:   "start it, or correct host and port",
+		sqldb.ReasonStarting:      "try again once it is up",
+		sqldb.ReasonTLS:           "correct sslmode and sslrootcert in the URL, or the server's certificate",
+		sqldb.ReasonWrongPassword: "correct user and password, or this host's line in pg_hba.conf",
+		sqldb.ReasonNoDatabase:    fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quote(err.Database)),
+		sqldb.ReasonNoRights: `a node's role gets its rights from "likewise migrate --roles"; ` +
+			`the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), ` +
+			`and CREATEROLE for --roles`,
 		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower --commit-workers and --read-connections",
 		sqldb.ReasonReadOnly:           "name the primary",
 	}[err.Reason]
 	if !ok {
 		return "see the database's own log"
 	}
+
 	return advice
 }

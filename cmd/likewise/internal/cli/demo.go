@@ -43,6 +43,7 @@ func RunningDemo() (state DemoState, running bool) {
 	if err != nil || json.Unmarshal(raw, &state) != nil || state.PID <= 0 || syscall.Kill(state.PID, 0) != nil {
 		return DemoState{}, false
 	}
+
 	return state, true
 }
 
@@ -52,13 +53,19 @@ func (s DemoState) Publish() (remove func() error, _ error) {
 	if other, running := RunningDemo(); running && other.PID != s.PID {
 		return nil, fmt.Errorf("%w as process %d", ErrOtherDemo, other.PID)
 	}
-	path, pathErr := demoStatePath()
-	raw, err := json.Marshal(s)
-	if err = cmp.Or(pathErr, err, os.MkdirAll(filepath.Dir(path), 0o700)); err == nil {
-		err = os.WriteFile(path, raw, 0o600)
-	}
+
+	path, err := demoStatePath()
 	if err != nil {
+		return nil, fmt.Errorf("find a directory for the demo's state: %w", err)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("write the demo's state: %w", err)
 	}
+
+	raw, _ := json.Marshal(s) // strings and integers always encode
+	if err := os.WriteFile(path, raw, 0o600); err != nil {
+		return nil, fmt.Errorf("write the demo's state: %w", err)
+	}
+
 	return func() error { return os.Remove(path) }, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
 	"github.com/alecthomas/kong"
 )
 
@@ -37,11 +38,13 @@ func variableNote(parsed *kong.Context, err error) string {
 	if !ok || slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == wrong.Flag }) {
 		return ""
 	}
+
 	for _, flag := range parsed.Flags() {
 		if name := setVariable(flag); flag.Name == wrong.Flag && name != "" {
 			return fmt.Sprintf(" (--%s is from %s)", flag.Name, name)
 		}
 	}
+
 	return ""
 }
 
@@ -53,6 +56,7 @@ func knownVariables(app *kong.Application) []string {
 			known = append(known, flag.Envs...)
 		}
 	}
+
 	return slices.Compact(slices.Sorted(slices.Values(known)))
 }
 
@@ -68,6 +72,7 @@ func otherVariables(known []string) (others []string) {
 			others = append(others, name)
 		}
 	}
+
 	slices.Sort(others)
 	return others
 }
@@ -78,47 +83,36 @@ func checkVariables(app *kong.Application) error {
 	// which is similar to LIKEWISE_PEER_CERT.
 	fromKubernetes := regexp.MustCompile(`_(SERVICE_HOST|PORT(_\w+)?)$`)
 	known := knownVariables(app)
+
 	for _, name := range slices.DeleteFunc(otherVariables(known), fromKubernetes.MatchString) {
 		if meant, ok := similarName(strings.ToUpper(name), known); ok {
 			return fmt.Errorf("%s is not a variable of any command: rename it to %s, or unset it", name, meant)
 		}
 	}
+
 	return nil
 }
 
 // similarName returns a known name from which name differs by a few typos, by the order of its words, or by a missing end.
 func similarName(name string, known []string) (string, bool) {
-	closest := slices.MinFunc(known, func(a, b string) int { return editDistance(name, a) - editDistance(name, b) })
+	typos := func(candidate string) int { return levenshtein.ComputeDistance(name, candidate) }
+	closest := slices.MinFunc(known, func(a, b string) int { return typos(a) - typos(b) })
+
 	// A short name allows fewer typos, because two edits turn JOIN into an unrelated word such as JSON.
-	if maxTypos := min(2, len(strings.TrimPrefix(closest, variablePrefix))/3); editDistance(name, closest) <= maxTypos {
+	if maxTypos := min(2, len(strings.TrimPrefix(closest, variablePrefix))/3); typos(closest) <= maxTypos {
 		return closest, true
 	}
+
 	words := func(s string) []string { return slices.Sorted(strings.SplitSeq(s, "_")) }
 	// A short name, such as LIKEWISE_DEV, can be the start of a known name by chance.
 	isLong := len(name) >= len(variablePrefix)+7
+
 	for _, candidate := range known {
-		if slices.Equal(words(name), words(candidate)) || isLong && strings.HasPrefix(candidate, name[:len(name)-1]) { // a plural may change the last letter
+		isCutOff := isLong && strings.HasPrefix(candidate, name[:len(name)-1]) // a plural may change the last letter
+		if isCutOff || slices.Equal(words(name), words(candidate)) {
 			return candidate, true
 		}
 	}
-	return "", false
-}
 
-// editDistance returns the Levenshtein distance of a and b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j+1]+1, row[j]+1)
-		}
-	}
-	return row[len(b)]
+	return "", false
 }

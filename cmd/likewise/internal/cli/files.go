@@ -17,15 +17,18 @@ import (
 // ReadFile reads a file of settings, keys or certificates. It refuses a file of more than 1 MiB.
 func ReadFile(path string) ([]byte, error) {
 	const maxSize = 1 << 20
+
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
+
 	raw, err := io.ReadAll(io.LimitReader(file, maxSize+1))
 	if len(raw) > maxSize {
 		return nil, fmt.Errorf("%s is larger than 1 MiB", path)
 	}
+
 	return raw, err
 }
 
@@ -42,6 +45,7 @@ func TLSDialer(flag, path string, protocols ...string) (DialFunc, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: CallTimeout}, Config: source.Config()}
 		return dialer.DialContext(ctx, network, addr)
@@ -54,13 +58,16 @@ func readCA(flag, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
+
 	raw, err := ReadFile(path)
 	if err != nil {
 		return nil, Usagef("--%s: %w", flag, err)
 	}
+
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(raw) {
 		return nil, Usagef("--%s: %s holds no PEM certificate", flag, path)
 	}
+
 	return pool, nil
 }

@@ -21,6 +21,7 @@ func hideGroupedFlags(traced *kong.Context) {
 			hidden++
 		}
 	}
+
 	if hidden > 0 {
 		traced.Selected().Help += fmt.Sprintf(" --help-all shows %s.", Plural(hidden, "more flag"))
 	}
@@ -31,6 +32,7 @@ func printHelp(options kong.HelpOptions, traced *kong.Context) error {
 	for node := traced.Selected(); node != nil; node = node.Parent {
 		node.Group = nil // otherwise subcommands appear under the title of their parent's group
 	}
+
 	return kong.DefaultHelpPrinter(options, traced)
 }
 
@@ -43,6 +45,7 @@ func describeValue(value *kong.Value) string {
 	for _, name := range value.Tag.Envs {
 		notes = append(notes, "$"+name)
 	}
+
 	if len(notes) == 0 {
 		return value.Help
 	}

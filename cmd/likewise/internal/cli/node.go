@@ -58,6 +58,7 @@ func BaseURL(addr string) (string, error) {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
+
 	u, err := url.Parse(base)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || base != u.Scheme+"://"+u.Host {
 		return "", FlagErrorf("addr", "want host:port, http://host:port or https://host:port")
@@ -65,6 +66,7 @@ func BaseURL(addr string) (string, error) {
 	if u.Port() == "" && u.Scheme == "http" {
 		return "", FlagErrorf("addr", "want a port, such as %s:%s", u.Host, PublicPort)
 	}
+
 	return base, nil
 }
 
@@ -90,10 +92,12 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	if isDemo {
 		f.SigningFlags = SigningFlags{} // the demo accepts only the development secret
 	}
+
 	dial, err := TLSDialer("ca", f.CA, "h2", "http/1.1")
 	if err != nil {
 		return nil, err
 	}
+
 	node := &Node{URL: base, port: port, signs: f.Token == "" && (user != "" || len(scopes) > 0)}
 	node.Token = func() (string, error) {
 		if node.signs {
@@ -106,13 +110,15 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 		ForceAttemptHTTP2: true,
 		HTTP2:             &http.HTTP2Config{SendPingTimeout: CallTimeout}, // otherwise retries would reuse a dead connection
 	}}
+
 	if _, err := node.Token(); err != nil {
 		return nil, err
 	}
+
 	return node, nil
 }
 
-// resolve applies the rule that the help of --addr states.
+// resolve returns the node's base URL: from --addr, or else of the running demo, or else on 127.0.0.1.
 func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 	if f.Addr != "" {
 		base, err := BaseURL(f.Addr)
@@ -121,10 +127,12 @@ func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 		}
 		return base, false, err
 	}
+
 	demo, running := RunningDemo()
 	if !running && f.Region == "" {
 		return "http://127.0.0.1:" + string(port), false, nil
 	}
+
 	for _, region := range demo.Regions {
 		addrs := region.Addrs
 		if port == OpsPort {
@@ -134,6 +142,7 @@ func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 			return "http://" + addrs[0], true, nil
 		}
 	}
+
 	return "", false, FlagErrorf("region", "no demo with a region %q is running", f.Region)
 }
 
@@ -143,9 +152,11 @@ func (n *Node) Do(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	return n.client.Do(req) //nolint:gosec // the operator names the node
 }
 
@@ -156,6 +167,7 @@ func (n *Node) Close() { n.client.CloseIdleConnections() }
 func Call[Req, Resp any](ctx context.Context, node *Node, method func(context.Context, Req) (Resp, error), req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
+
 	reply, err := method(ctx, req)
 	return reply, node.Explain(err)
 }
@@ -172,7 +184,8 @@ func (n *Node) Explain(err error) error {
 	case !connect.IsWireError(err):
 		return n.explainNoReply(err)
 	case failed.Code() == connect.CodeUnauthenticated && n.signs:
-		return WithStatus(StatusRefused, fmt.Errorf("%w; set LIKEWISE_JWT_SECRET, and any issuer and audience, as on the node, or give --token", failed))
+		return WithStatus(StatusRefused, fmt.Errorf(
+			"%w; set LIKEWISE_JWT_SECRET, and any issuer and audience, as on the node, or give --token", failed))
 	default:
 		return WithStatus(StatusOfCode(failed.Code()), fmt.Errorf("%w%s", failed, describeDetails(failed)))
 	}
@@ -192,6 +205,7 @@ func (n *Node) explainNoReply(err error) error {
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
 	_, wrongName := errors.AsType[x509.HostnameError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+
 	switch {
 	case unknownCA:
 		return FlagErrorf("ca", "%s has a certificate of a CA that is not trusted here: give that CA's certificate", n.URL)
@@ -202,7 +216,8 @@ func (n *Node) explainNoReply(err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return FlagErrorf("addr", "%s does not answer within %s: is it up?", n.URL, CallTimeout)
 	default:
-		return FlagErrorf("addr", `no node answers at %s: start one with "likewise serve" or "likewise demo", or correct the address and its scheme (%w)`, n.URL, err)
+		return FlagErrorf("addr", `no node answers at %s: start one with "likewise serve" or "likewise demo", `+
+			`or correct the address and its scheme (%w)`, n.URL, err)
 	}
 }
 
@@ -210,6 +225,7 @@ func (n *Node) explainNoReply(err error) error {
 func describeDetails(failed *connect.Error) string {
 	var text strings.Builder
 	var notes []string
+
 	for _, detail := range failed.Details() {
 		value, _ := detail.Value() // nil for a detail of a newer node
 		switch m := value.(type) {
@@ -229,11 +245,13 @@ func describeDetails(failed *connect.Error) string {
 			notes = append(notes, fmt.Sprint("wait ", m.GetDelay().AsDuration()))
 		}
 	}
+
 	if id := failed.Meta().Get("Likewise-Request-Id"); id != "" && StatusOfCode(failed.Code()) == StatusFailed {
 		notes = append(notes, "request id "+id)
 	}
 	if len(notes) > 0 {
 		fmt.Fprintf(&text, " (%s)", strings.Join(notes, ", "))
 	}
+
 	return text.String()
 }

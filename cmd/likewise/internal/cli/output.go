@@ -24,9 +24,11 @@ func PrintJSON(w io.Writer, v any) error {
 		}
 		v = json.RawMessage(raw)
 	}
+
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
 	encoder.SetEscapeHTML(false)
+
 	return encoder.Encode(v)
 }
 
@@ -44,6 +46,7 @@ func WithCommas[T ~int | ~int64](n T) string {
 	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
 		text = text[:i] + "," + text[i:]
 	}
+
 	return text
 }
 
@@ -68,10 +71,17 @@ type Progress struct{ bar *progressbar.ProgressBar }
 // NewProgress draws the progress bar of a task at once, because the first step can take seconds.
 // A total of -1 means that the total is unknown.
 func NewProgress(std Streams, task string, total int64) Progress {
-	p := Progress{progressbar.NewOptions64(total, progressbar.OptionSetWriter(std.Err), progressbar.OptionSetVisibility(IsTerminal(std.Err)),
-		progressbar.OptionSetDescription(task), progressbar.OptionShowCount(), progressbar.OptionClearOnFinish(),
-		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionSetSpinnerChangeInterval(0))}
+	p := Progress{progressbar.NewOptions64(total,
+		progressbar.OptionSetWriter(std.Err),
+		progressbar.OptionSetVisibility(IsTerminal(std.Err)),
+		progressbar.OptionSetDescription(task),
+		progressbar.OptionShowCount(),
+		progressbar.OptionClearOnFinish(),
+		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionSetSpinnerChangeInterval(0),
+	)}
 	p.Set(0)
+
 	return p
 }
 

@@ -14,7 +14,9 @@ func ParseSlots(text string) (first, last int, ok bool) {
 	if !isRange {
 		to = from
 	}
+
 	first, firstErr := strconv.Atoi(from)
 	last, lastErr := strconv.Atoi(to)
+
 	return first, last, errors.Join(firstErr, lastErr) == nil && first >= 0 && first <= last && last < storage.Slots
 }

@@ -17,10 +17,12 @@ func ReadTopology(ctx context.Context, store *sqlstore.Store) (routing.Topology,
 	if err != nil {
 		return routing.Topology{}, err
 	}
+
 	var homes [routing.Slots]routing.Region
 	for slot, region := range stored.Regions {
 		homes[slot] = routing.Region(region)
 	}
+
 	topology, err := routing.NewTopology(stored.Epoch, homes)
 	return topology.From(stored.Origin), err
 }
@@ -37,9 +39,11 @@ func ContiguousRegions(names []string) (homes storage.SlotRegions, _ error) {
 	if err != nil {
 		return homes, err
 	}
+
 	for slot, region := range routing.Contiguous(regions) {
 		homes[slot] = string(region)
 	}
+
 	return homes, nil
 }
 
@@ -60,6 +64,7 @@ func DatabaseName(url string) string {
 	if url == "" {
 		return "likewise"
 	}
+
 	address, _ := sqldb.ParseAddress(url)
 	return cmp.Or(address.Database, "likewise")
 }

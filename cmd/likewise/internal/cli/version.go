@@ -33,6 +33,7 @@ func (c *Version) Run(std Streams) error {
 	if !ok {
 		return errors.New("this binary has no build information: build it with go build")
 	}
+
 	revision := "unknown revision"
 	for _, setting := range info.Settings {
 		switch {
@@ -42,9 +43,11 @@ func (c *Version) Run(std Streams) error {
 			revision += " with changes"
 		}
 	}
+
 	if c.JSON {
 		return PrintJSON(std.Out, map[string]string{"version": BinaryVersion(), "go": info.GoVersion, "revision": revision})
 	}
+
 	_, err := fmt.Fprintln(std.Out, "likewise", BinaryVersion(), info.GoVersion, revision)
 	return err
 }

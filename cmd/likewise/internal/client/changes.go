@@ -35,14 +35,17 @@ func (c *Changes) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer node.Close()
+
 	printed, err := c.printPages(ctx, reader, std)
 	if ctx.Err() == nil {
 		return node.Explain(err)
 	}
+
 	total := "interrupted after " + cli.Plural(printed, "change")
 	if !c.Follow {
 		return fmt.Errorf("%s: the output is incomplete", total)
 	}
+
 	fmt.Fprintln(std.Err, total) // Ctrl-C is the normal end of --follow
 	return nil
 }
@@ -52,20 +55,25 @@ func (c *Changes) printPages(ctx context.Context, reader *relay.Reader, std cli.
 	if c.Follow {
 		next = reader.Next
 	}
+
 	progress := cli.NewProgress(std, "reading changes", -1)
 	defer progress.Clear()
+
 	for c.Follow || !reader.CaughtUp {
 		changes, err := next(ctx)
 		if err != nil {
 			return printed, err
 		}
+
 		progress.Clear()
 		if err := printChanges(std.Out, changes); err != nil {
 			return printed, err
 		}
+
 		printed += len(changes)
 		progress.Add(len(changes))
 	}
+
 	return printed, nil
 }
 
@@ -78,5 +86,6 @@ func printChanges(out io.Writer, changes []*likewisev1.Change) error {
 		}
 		fmt.Fprintf(lines, "%s\n", line)
 	}
+
 	return lines.Flush()
 }

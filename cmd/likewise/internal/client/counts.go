@@ -28,7 +28,8 @@ type Counts struct {
 
 // Help implements kong.HelpProvider.
 func (*Counts) Help() string {
-	return `The counts include every write that was acknowledged before their "as of" time. The node reads counts from the primary database, or from a follower, which lags a little behind the primary.
+	return `The counts include every write that was acknowledged before their "as of" time. The node reads counts from the
+primary database, or from a follower, which lags a little behind the primary.
 
 Example:
   likewise counts cat dog`
@@ -52,11 +53,13 @@ func (c *Counts) Run(ctx context.Context, std cli.Streams) error {
 	if c.JWTSecret != "" { // private counts and hidden dislikes need a token
 		scopes = []string{auth.ScopeService}
 	}
+
 	node, err := c.Connect(cli.PublicPort, "", scopes...)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
+
 	if len(c.Videos) == 1 {
 		return c.printOne(ctx, node, std.Out)
 	}
@@ -69,6 +72,7 @@ func (c *Counts) printOne(ctx context.Context, node *cli.Node, out io.Writer) er
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(out, reply)
 	}
@@ -81,6 +85,7 @@ func (c *Counts) printBatch(ctx context.Context, node *cli.Node, out io.Writer) 
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		err = cli.PrintJSON(out, reply)
 	} else {
@@ -89,6 +94,7 @@ func (c *Counts) printBatch(ctx context.Context, node *cli.Node, out io.Writer) 
 	if err != nil {
 		return err
 	}
+
 	return batchError(reply)
 }
 
@@ -105,23 +111,28 @@ func printOutcomes(out io.Writer, reply *likewisev1.BatchGetCountsResponse) erro
 		if counts := outcome.GetCounts(); counts != nil {
 			text = describeCounts(counts)
 		}
+
 		if err := printLine(out, outcome.GetVideoId(), text); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
 // batchError returns an error if any video has no counts. The error has the highest exit status of these videos.
 func batchError(reply *likewisev1.BatchGetCountsResponse) error {
-	failed, status := 0, cli.StatusOK
+	failed := 0
+	status := cli.StatusOK
 	for _, outcome := range reply.GetOutcomes() {
 		if failure := outcome.GetError(); failure != nil {
 			code := connect.CodeUnknown
 			_ = code.UnmarshalText([]byte(failure.GetCode())) // an unknown name leaves the code unchanged
-			failed, status = failed+1, max(status, cli.StatusOfCode(code))
+			failed++
+			status = max(status, cli.StatusOfCode(code))
 		}
 	}
+
 	if failed == 0 {
 		return nil
 	}
@@ -131,10 +142,12 @@ func batchError(reply *likewisev1.BatchGetCountsResponse) error {
 // describeCounts returns the counts, their age and their source. The age is approximate, because this machine's clock
 // may differ from the database's clock.
 func describeCounts(counts *likewisev1.Counts) string {
-	asOf, source := counts.GetAsOf().AsTime(), "primary"
+	asOf := counts.GetAsOf().AsTime()
+	source := "primary"
 	if counts.GetSource() == likewisev1.CountSource_FOLLOWER {
 		source = "follower"
 	}
+
 	numbers := cli.Plural(counts.GetLikes(), "like")
 	if counts.Dislikes == nil {
 		numbers += ", dislikes hidden"
@@ -144,6 +157,7 @@ func describeCounts(counts *likewisev1.Counts) string {
 	if counts.GetDisabled() {
 		numbers += ", disabled"
 	}
+
 	return fmt.Sprintf("%s, as of %s (%.1fs ago), from the %s", numbers,
 		asOf.Local().Format("15:04:05.000"), max(0, time.Since(asOf)).Seconds(), source)
 }

@@ -42,6 +42,7 @@ func (c *Set) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer node.Close()
+
 	reply, err := cli.Call(ctx, node, reactionService(node).SetReaction, &likewisev1.SetReactionRequest{
 		VideoId:         c.Video,
 		Reaction:        likewisev1.Reaction(likewisev1.Reaction_value[c.Reaction]),
@@ -51,13 +52,16 @@ func (c *Set) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(std.Out, reply)
 	}
+
 	text := fmt.Sprintf("%s, version %d", describeChange(reply.GetPreviousReaction(), reply.GetReaction()), reply.GetVersion())
 	if counts := reply.GetCounts(); counts != nil {
 		text += "; " + describeCounts(counts)
 	}
+
 	return printLine(std.Out, c.Video, text)
 }
 
@@ -85,10 +89,12 @@ func (c *Get) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer node.Close()
+
 	reply, err := cli.Call(ctx, node, reactionService(node).GetReaction, &likewisev1.GetReactionRequest{VideoId: c.Video})
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(std.Out, reply)
 	}

@@ -52,16 +52,19 @@ func (c *Token) Run(std cli.Streams) error {
 	if _, demo := cli.RunningDemo(); c.JWTSecret == "" && !c.DevSecret && !demo {
 		return cli.Usagef("the secret is missing: set LIKEWISE_JWT_SECRET, start a demo, or give --dev-secret")
 	}
+
 	token, err := c.Mint(c.User, c.TTL, c.Scope...)
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(std.Out, map[string]any{
 			"token": token, "user": c.User, "scopes": append([]string{}, c.Scope...),
 			"expires": time.Now().Add(c.TTL).UTC().Format(time.RFC3339),
 		})
 	}
+
 	_, err = fmt.Fprintln(std.Out, token)
 	return err
 }

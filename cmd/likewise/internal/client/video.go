@@ -52,10 +52,12 @@ func (c *videoShow) Run(ctx context.Context, std cli.Streams, parent *Video) err
 	if c.ID == "" {
 		return cli.Usagef("<video> is empty")
 	}
+
 	videos, err := parent.readStates(ctx, c.ID)
 	if err != nil {
 		return err
 	}
+
 	if parent.JSON && len(videos) == 1 {
 		return cli.PrintJSON(std.Out, videos[0])
 	}
@@ -69,10 +71,12 @@ func (*videoList) Run(ctx context.Context, std cli.Streams, parent *Video) error
 	if err != nil {
 		return err
 	}
+
 	videos = slices.DeleteFunc(videos, func(v *likewisev1.ListedVideo) bool { return v.GetState() == likewisev1.VideoState_ACTIVE })
 	if parent.JSON {
 		return cli.PrintJSON(std.Out, &likewisev1.ListVideoStatesResponse{Videos: videos})
 	}
+
 	if len(videos) == 0 {
 		fmt.Fprintln(std.Err, "no video is disabled or deleted")
 	}
@@ -91,7 +95,8 @@ func (c *videoDisable) Run(ctx context.Context, std cli.Streams, parent *Video) 
 }
 
 func (*videoDelete) Help() string {
-	return `After 7 days (serve --deleted-retention), the nodes remove the video's reactions. Until then, "likewise video enable" restores the video with all its reactions.
+	return `After 7 days (serve --deleted-retention), the nodes remove the video's reactions. Until then,
+"likewise video enable" restores the video with all its reactions.
 
 Example:
   likewise video delete cat`
@@ -113,10 +118,12 @@ func (c *Video) setState(ctx context.Context, out io.Writer, video string, state
 		return err
 	}
 	defer node.Close()
+
 	reply, err := cli.Call(ctx, node, adminService(node).SetVideoState, &likewisev1.SetVideoStateRequest{VideoId: video, State: state})
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return cli.PrintJSON(out, reply)
 	}
@@ -130,14 +137,17 @@ func (c *Video) readStates(ctx context.Context, video string) (videos []*likewis
 		return nil, err
 	}
 	defer node.Close()
+
 	req := &likewisev1.ListVideoStatesRequest{VideoId: video, PageSize: 1000} // the API's largest page
 	for {
 		page, err := cli.Call(ctx, node, adminService(node).ListVideoStates, req)
 		if err != nil {
 			return nil, err
 		}
+
 		videos = append(videos, page.GetVideos()...)
-		if req.PageToken = page.GetNextPageToken(); req.GetPageToken() == "" {
+		req.PageToken = page.GetNextPageToken()
+		if req.GetPageToken() == "" {
 			return videos, nil
 		}
 	}
@@ -149,10 +159,12 @@ func printStates(out io.Writer, videos []*likewisev1.ListedVideo) error {
 		if changed := video.GetUpdatedAt(); changed != nil {
 			text += " since " + changed.AsTime().Format(time.RFC3339)
 		}
+
 		if err := printLine(out, video.GetVideoId(), text); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 

@@ -30,7 +30,8 @@ type Command struct {
 
 // Help implements kong.HelpProvider.
 func (*Command) Help() string {
-	return `Deliver each change at least once, and continue from the cursor file after a restart. Retry an unreachable node or target without end. If a restore has lost delivered changes, send the event stream.reset and continue.
+	return `Deliver each change at least once, and continue from the cursor file after a restart. Retry an unreachable node
+or target without end. If a restore has lost delivered changes, send the event stream.reset and continue.
 
 Example:
   likewise relay --cursor-file mail.cursor --cause user --to https://example.com/hooks/likes`
@@ -43,17 +44,20 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
+
 	reader, node, err := c.NewReader(c.From, log)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
+
 	// Open saves the first position. It must run before openTarget, which may wait for a broker.
 	relay, err := Open(ctx, c.CursorFile, reader)
 	if err != nil {
 		return cli.WrapFlag("cursor-file", err)
 	}
 	defer relay.Close()
+
 	if c.MetricsListen != "" {
 		server, err := serveMetric(ctx, c.MetricsListen, relay.Lag(), log)
 		if err != nil {
@@ -61,6 +65,7 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 		}
 		defer server.Close() //nolint:errcheck // the process ends
 	}
+
 	target, err := openTarget(ctx)
 	if err != nil {
 		if errors.Is(err, context.Cause(ctx)) {
@@ -69,10 +74,12 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 		return cli.Usagef("--to: %w", err)
 	}
 	defer target.Close()
+
 	log.Info("relaying", zap.String("cursor_file", c.CursorFile), zap.String("slots", c.Slots))
 	if err := relay.Run(ctx, target); err != nil {
 		return c.explain(node, err)
 	}
+
 	log.Info("stopped", zap.Int("delivered_events", relay.delivered))
 	return nil
 }
@@ -84,21 +91,25 @@ func (c *Command) parseTarget(log *zap.Logger) (func(context.Context) (Target, e
 	if err != nil || to.Hostname() == "" || !slices.Contains([]string{"http", "https", "kafka"}, to.Scheme) {
 		return nil, cli.Usagef("--to: want https://host/path or kafka://broker:9092/topic")
 	}
+
 	if to.Scheme == "kafka" {
 		cfg, err := c.Kafka.config()
 		return func(ctx context.Context) (Target, error) { return NewKafka(ctx, to, cfg, log) }, err
 	}
+
 	target, err := NewWebhook(to, c.WebhookSecret, log)
 	if err != nil {
 		return nil, cli.Usagef("--webhook-secret: %w", err)
 	}
+
 	return func(context.Context) (Target, error) { return target, nil }, nil
 }
 
 // explain adds advice to the error that ended the relay.
 func (c *Command) explain(node *cli.Node, err error) error {
 	if code := connect.CodeOf(err); code == connect.CodeOutOfRange || code == connect.CodeInvalidArgument {
-		return fmt.Errorf("%w; to start anew, delete %s and give --from; a consumer that stores the reactions must then load them again", node.Explain(err), c.CursorFile)
+		return fmt.Errorf("%w; to start anew, delete %s and give --from; "+
+			"a consumer that stores the reactions must then load them again", node.Explain(err), c.CursorFile)
 	}
 	return node.Explain(err)
 }
@@ -109,10 +120,13 @@ func serveMetric(ctx context.Context, addr string, metric prometheus.Collector, 
 	if err != nil {
 		return nil, cli.WrapFlag("metrics-listen", err)
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(metric)
+
 	server := &http.Server{Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), ReadHeaderTimeout: cli.CallTimeout}
 	go server.Serve(ln) //nolint:errcheck // Serve fails only when the server is closed
 	log.Info("serving metrics", zap.Stringer("metrics_listen", ln.Addr()))
+
 	return server, nil
 }

@@ -16,6 +16,7 @@ func lockCursorFile(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		lock.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -23,6 +24,7 @@ func lockCursorFile(path string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
+
 	return lock, nil
 }
 
@@ -31,10 +33,12 @@ func readCursorFile(path string) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
+
 	var saved Position
 	if json.Unmarshal(data, &saved) != nil || saved.Slots == "" {
 		return Position{}, fmt.Errorf("%s is not a cursor file: name another file, or delete it to start anew", path)
 	}
+
 	return saved, nil
 }
 
@@ -47,13 +51,16 @@ func writeCursorFile(path string, position Position) error {
 	if err := errors.Join(json.NewEncoder(temp).Encode(position), temp.Sync(), temp.Close()); err != nil {
 		return err
 	}
+
 	if err := os.Rename(temp.Name(), path); err != nil {
 		return err
 	}
+
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
+
 	return dir.Sync()
 }

@@ -33,6 +33,7 @@ func Marshal(change *likewisev1.Change) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode change %s: %w", change.GetId(), err)
 	}
+
 	var compact bytes.Buffer // protojson adds spaces that differ between builds
 	err = json.Compact(&compact, data)
 	return compact.Bytes(), err
@@ -44,6 +45,7 @@ func changeEvent(change *likewisev1.Change) (Event, error) {
 	if err != nil {
 		return Event{}, err
 	}
+
 	return Event{ID: change.GetId(), Change: change, Body: body("reaction.changed", change.GetTime().AsTime(), data)}, nil
 }
 

@@ -31,14 +31,17 @@ func (f StreamFlags) NewReader(from string, log *zap.Logger) (*Reader, *cli.Node
 	if err != nil {
 		return nil, nil, err
 	}
+
 	node, err := f.connect()
 	if err != nil {
 		return nil, nil, err
 	}
+
 	reader := &Reader{Client: likewisev1connect.NewChangeServiceClient(node, node.URL), Log: log, Position: start}
 	for _, name := range f.Cause {
 		reader.Causes = append(reader.Causes, likewisev1.Cause(likewisev1.Cause_value[strings.ToUpper(name)]))
 	}
+
 	return reader, node, nil
 }
 
@@ -47,13 +50,16 @@ func (f StreamFlags) connect() (*cli.Node, error) {
 	if f.TokenFile == "" {
 		return f.Connect(cli.OpsPort, "", auth.ScopeChanges)
 	}
+
 	if _, err := f.readToken(); err != nil {
 		return nil, cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	node, err := f.Connect(cli.OpsPort, "")
 	if err != nil {
 		return nil, err
 	}
+
 	node.Token = f.readToken
 	return node, nil
 }
@@ -69,13 +75,16 @@ func parseStart(from, slots string) (Position, error) {
 	if !ok {
 		return Position{}, cli.Usagef("--slots: want a range within 0-255, such as 0-127, have %q", slots)
 	}
+
 	start := Position{Slots: fmt.Sprintf("%d-%d", first, last)}
 	age, ageErr := time.ParseDuration(from)
 	at, timeErr := time.Parse(time.RFC3339, from)
+
 	switch {
 	case from == "oldest":
 	case from == "now":
-		start.Time, start.Now = time.Now(), true
+		start.Time = time.Now()
+		start.Now = true
 	case ageErr == nil && age >= 0:
 		start.Time = time.Now().Add(-age)
 	case timeErr == nil:
@@ -83,6 +92,7 @@ func parseStart(from, slots string) (Position, error) {
 	default:
 		return start, cli.Usagef("--from: want now, oldest, an age such as 48h, or a time such as 2026-12-01T00:00:00Z, have %q", from)
 	}
+
 	return start, nil
 }
 
@@ -101,14 +111,17 @@ func (f kafkaFlags) config() (cfg KafkaConfig, err error) {
 			return cfg, err
 		}
 	}
+
 	if f.SASL+f.User+f.Password == "" {
 		return cfg, nil
 	}
+
 	cfg.SASL = map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: f.User, Pass: f.Password}.AsMechanism(),
 		"SCRAM-SHA-256": scram.Auth{User: f.User, Pass: f.Password}.AsSha256Mechanism(),
 		"SCRAM-SHA-512": scram.Auth{User: f.User, Pass: f.Password}.AsSha512Mechanism(),
 	}[strings.ToUpper(f.SASL)]
+
 	switch {
 	case cfg.SASL == nil:
 		return cfg, cli.Usagef("--kafka-sasl: want PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, have %q", f.SASL)

@@ -48,6 +48,7 @@ func NewKafka(ctx context.Context, to *url.URL, cfg KafkaConfig, log *zap.Logger
 	if !form.MatchString(to.String()) {
 		return nil, errors.New("want kafka://host:port/topic, without a password or a query")
 	}
+
 	k := &kafka{topic: strings.TrimPrefix(to.Path, "/"), log: log}
 	k.options = []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(to.Host, ",")...),
@@ -64,14 +65,17 @@ func NewKafka(ctx context.Context, to *url.URL, cfg KafkaConfig, log *zap.Logger
 	if cfg.SASL != nil {
 		k.options = append(k.options, kgo.SASL(cfg.SASL))
 	}
+
 	var err error
 	if k.client, err = kgo.NewClient(k.options...); err != nil {
 		return nil, fmt.Errorf("want kafka://host:port/topic: %w", err)
 	}
+
 	if err := retry(ctx, log, "checking the Kafka topic", func() error { return k.check(ctx) }); err != nil {
 		k.Close()
 		return nil, err
 	}
+
 	return k, nil
 }
 
@@ -90,6 +94,7 @@ func partitioner(topic string) func(*kgo.Record, int) int {
 func (k *kafka) check(ctx context.Context) error {
 	_, err := k.partitions(ctx)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+
 	var advice string
 	switch {
 	case untrusted:
@@ -105,6 +110,7 @@ func (k *kafka) check(ctx context.Context) error {
 	default:
 		return err
 	}
+
 	return backoff.Permanent(fmt.Errorf("%s: %w", advice, err))
 }
 
@@ -112,9 +118,11 @@ func (k *kafka) check(ctx context.Context) error {
 func (k *kafka) partitions(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
+
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &k.topic}}
 	req.IncludeTopicAuthorizedOperations = true
+
 	resp, err := req.RequestWith(ctx, k.client)
 	if err != nil {
 		return 0, fmt.Errorf("connect to Kafka: %w", err)
@@ -122,6 +130,7 @@ func (k *kafka) partitions(ctx context.Context) (int, error) {
 	if len(resp.Topics) != 1 {
 		return 0, fmt.Errorf("topic %s: the broker described %d topics", k.topic, len(resp.Topics))
 	}
+
 	topic := resp.Topics[0]
 	err = kerr.ErrorForCode(topic.ErrorCode)
 	// The bit set is not positive if the broker does not report the allowed operations.
@@ -131,6 +140,7 @@ func (k *kafka) partitions(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("topic %s: %w", k.topic, err)
 	}
+
 	return len(topic.Partitions), nil
 }
 
@@ -141,12 +151,15 @@ func (k *kafka) Deliver(ctx context.Context, events []Event) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+
 		// A client never recovers from some errors, such as a refused producer id. So the retry uses a new client.
 		client, clientErr := kgo.NewClient(k.options...)
 		if clientErr == nil {
 			k.client.Close()
-			k.client, k.primed = client, false
+			k.client = client
+			k.primed = false
 		}
+
 		return errors.Join(err, clientErr)
 	})
 }
@@ -162,6 +175,7 @@ func (k *kafka) produce(ctx context.Context, events []Event) error {
 		}
 		events = events[1:]
 	}
+
 	var result kgo.FirstErrPromise
 	for _, event := range events {
 		if change := event.Change; change != nil {
@@ -169,6 +183,7 @@ func (k *kafka) produce(ctx context.Context, events []Event) error {
 			k.client.Produce(ctx, &kgo.Record{Key: []byte(key), Value: event.Body}, result.Promise())
 			continue
 		}
+
 		partitions, err := k.partitions(ctx)
 		if err != nil {
 			return err
@@ -177,9 +192,11 @@ func (k *kafka) produce(ctx context.Context, events []Event) error {
 			k.client.Produce(ctx, &kgo.Record{Key: []byte(resetKey), Value: event.Body, Partition: partition}, result.Promise())
 		}
 	}
+
 	if err := k.flush(ctx); err != nil {
 		return err
 	}
+
 	return result.Err()
 }
 
@@ -193,6 +210,7 @@ func (k *kafka) flush(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+
 		k.log.Warn("Kafka has not acknowledged the changes yet: check the brokers and the topic's in-sync replicas")
 	}
 }

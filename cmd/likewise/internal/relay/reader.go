@@ -23,7 +23,8 @@ const pollInterval = 500 * time.Millisecond
 // Position says where the next page begins. A cursor file holds one Position as JSON.
 type Position struct {
 	Slots string `json:"slots"`
-	// Time is the as-of of the cursor's page. Without a cursor, Time is the start time, and zero means the oldest change.
+	// Time is the as-of of the last page: the pages so far hold every earlier change. Without a cursor, Time is the
+	// start time, and zero means the oldest change.
 	Time   time.Time `json:"time,omitzero"`
 	Cursor string    `json:"cursor,omitempty"`
 	// Now makes the first call start at the end of the log. If that call fails, the next call starts at Time,
@@ -61,12 +62,15 @@ func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err er
 	if r.CaughtUp && !storage.Sleep(ctx, pollInterval) {
 		return nil, ctx.Err()
 	}
+
 	err = retry(ctx, r.Log, "reading changes", func() (err error) {
-		if changes, err = r.Read(ctx); r.isPermanent(err) {
+		changes, err = r.Read(ctx)
+		if r.isPermanent(err) {
 			return backoff.Permanent(err)
 		}
 		return err
 	})
+
 	return changes, err
 }
 
@@ -74,12 +78,17 @@ func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err er
 func (r *Reader) Read(ctx context.Context) ([]*likewisev1.Change, error) {
 	request := r.Position.request()
 	r.Position.Now = false
+
 	page, err := r.Client.ListChanges(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	r.Position.Cursor, r.Position.Time = page.GetCursor(), page.GetAsOf().AsTime()
-	r.started, r.CaughtUp = true, !page.GetMore()
+
+	r.Position.Cursor = page.GetCursor()
+	r.Position.Time = page.GetAsOf().AsTime()
+	r.started = true
+	r.CaughtUp = !page.GetMore()
+
 	return slices.DeleteFunc(page.GetChanges(), func(c *likewisev1.Change) bool {
 		return len(r.Causes) > 0 && !slices.Contains(r.Causes, c.GetCause())
 	}), nil
@@ -97,7 +106,8 @@ func (r *Reader) isPermanent(err error) bool {
 	}
 }
 
-// rewoundTo returns the cursor's as-of if err is cursor-rewound.
+// rewoundTo reports whether err says that a restore has lost changes before the cursor. It returns the time from which
+// the reader can continue.
 func rewoundTo(err error) (time.Time, bool) {
 	if refusal, ok := errors.AsType[*connect.Error](err); ok {
 		for _, detail := range refusal.Details() {
@@ -115,11 +125,13 @@ func retry(ctx context.Context, log *zap.Logger, action string, attempt func() e
 	pauses := backoff.NewExponentialBackOff()
 	pauses.MaxInterval = 40 * time.Second // with jitter, at most a minute
 	failures := failurelog.New(log, action+" failed: retrying", action+" works again")
+
 	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, attempt() },
 		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0),
 		backoff.WithNotify(func(err error, _ time.Duration) { failures.Record(err) }))
 	if err == nil {
 		failures.End()
 	}
+
 	return err
 }

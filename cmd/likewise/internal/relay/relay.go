@@ -34,12 +34,14 @@ func Open(ctx context.Context, path string, reader *Reader) (*Relay, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Relay{reader: reader, path: path, lock: lock}
 	r.asOf.Store(time.Now().UnixMicro())
 	if err := r.resume(ctx); err != nil {
 		r.Close()
 		return nil, err
 	}
+
 	return r, nil
 }
 
@@ -59,6 +61,7 @@ func (r *Relay) resume(ctx context.Context) error {
 		r.reader.Position = saved
 		r.reader.Log.Info("the cursor file exists, so --from is unused")
 	}
+
 	return r.save(r.reader.Position)
 }
 
@@ -91,14 +94,17 @@ func (r *Relay) relayPage(ctx context.Context, target Target) error {
 	if err != nil {
 		return err
 	}
+
 	if fromOldest {
 		if err := r.saveStartTime(events); err != nil {
 			return err
 		}
 	}
+
 	if err := target.Deliver(ctx, events); err != nil {
 		return fmt.Errorf("deliver changes: %w", err)
 	}
+
 	r.delivered += len(events)
 	return r.save(r.reader.Position)
 }
@@ -112,6 +118,7 @@ func (r *Relay) saveStartTime(firstPage []Event) error {
 			start.Time = at
 		}
 	}
+
 	return r.save(start)
 }
 
@@ -125,12 +132,14 @@ func (r *Relay) nextEvents(ctx context.Context) ([]Event, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	events := make([]Event, len(changes))
 	for i, change := range changes {
 		if events[i], err = changeEvent(change); err != nil {
 			return nil, err
 		}
 	}
+
 	return events, nil
 }
 
@@ -138,6 +147,7 @@ func (r *Relay) save(position Position) error {
 	if err := writeCursorFile(r.path, position); err != nil {
 		return fmt.Errorf("save the position in --cursor-file: %w", err)
 	}
+
 	if !position.Time.IsZero() {
 		r.asOf.Store(position.Time.UnixMicro())
 	}

@@ -34,10 +34,12 @@ func NewWebhook(to *url.URL, secret string, log *zap.Logger) (Target, error) {
 	if err != nil || len(key) < 24 { // the minimum of Standard Webhooks
 		return nil, errors.New(`want whsec_ and at least 24 bytes in base64, such as LIKEWISE_WEBHOOK_SECRET=whsec_$(openssl rand -base64 32)`)
 	}
+
 	signer, err := standardwebhooks.NewWebhookRaw(key)
 	if err != nil {
 		return nil, err
 	}
+
 	return &webhook{url: to.String(), signer: signer, log: log, client: &http.Client{
 		// Without pings, retries would reuse a dead HTTP/2 connection.
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, HTTP2: &http.HTTP2Config{SendPingTimeout: webhookTimeout}},
@@ -64,26 +66,31 @@ func (w *webhook) post(ctx context.Context, event Event) error {
 	if err != nil {
 		return fmt.Errorf("sign event %s: %w", event.ID, err)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(event.Body))
 	if err != nil {
 		return withoutURL(err)
 	}
+
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(standardwebhooks.HeaderWebhookID, event.ID)
 	req.Header.Set(standardwebhooks.HeaderWebhookTimestamp, strconv.FormatInt(now.Unix(), 10))
 	req.Header.Set(standardwebhooks.HeaderWebhookSignature, signature)
+
 	resp, err := w.client.Do(req)
 	if err != nil {
 		return withoutURL(err)
 	}
 	defer resp.Body.Close()
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // the client reuses a connection only after the whole reply
+
 	if resp.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("event %s got status 401: check that the receiver has the same LIKEWISE_WEBHOOK_SECRET", event.ID)
 	}
 	if resp.StatusCode/100 != 2 {
 		return fmt.Errorf("event %s got status %d, want 2xx", event.ID, resp.StatusCode)
 	}
+
 	return nil
 }
 

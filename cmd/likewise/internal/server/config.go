@@ -4,124 +4,94 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"likewise/cmd/likewise/internal/cli"
-	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions"
-	"likewise/regions/auth"
 	"likewise/regions/limits"
 	"likewise/routing"
-	"likewise/routing/membership"
-	"likewise/storage/groupcommit"
-	"likewise/storage/sqldb"
-	"likewise/storage/sqlstore"
 )
 
 // anyClaim turns off the check of --jwt-issuer or --jwt-audience.
 const anyClaim = "any"
 
-// config holds the flags of a node, and the configuration of each package that the node runs.
-type config struct {
-	flags  *Serve
-	store  sqlstore.Config
-	server regions.Config
-	gossip membership.GossipConfig // unused by a single node
-}
+// configure validates the flags, and sets the Config fields that derive from flags or files. It opens no connection.
+func (c *Serve) configure() error {
+	if c.Server.Node == "" {
+		c.Server.Node, _ = os.Hostname() // without a host name, checkName asks for --name
+	}
+	if !c.single() {
+		c.Gossip.BindAddr = cmp.Or(c.Gossip.BindAddr, defaultGossipListen)
+		c.Peers.Listen = cmp.Or(c.Peers.Listen, defaultPeerListen)
+	}
 
-// config reads the files that the flags name, and validates all settings. It opens no connection.
-func (c *Serve) config() (cfg config, err error) {
-	if err := cmp.Or(c.checkName(), c.checkURLs(), c.checkListeners(), c.checkDevSecret(), c.checkClaims(), c.checkRetention(), c.checkClusterFlags()); err != nil {
-		return cfg, err
-	}
-	cfg = config{flags: c, store: c.storeConfig()}
-	if cfg.server, err = c.serverConfig(); err != nil {
-		return cfg, err
-	}
-	if err := cfg.server.Validate(); err != nil || c.single() {
-		return cfg, err
-	}
-	cfg.gossip, err = c.gossipConfig()
-	return cfg, err
-}
-
-func (c *Serve) storeConfig() sqlstore.Config {
-	return sqlstore.Config{
-		URL: c.DatabaseURL, FollowerURL: c.FollowerURL,
-		Schema: sqldb.SchemaName(c.Schema), MaxClockOffset: c.MaxClockOffset, ReadConnections: c.ReadConnections,
-		Committer: groupcommit.Config{
-			Workers: orZero(c.CommitWorkers), BatchLimit: c.CommitBatch, QueueLimit: c.CommitQueue,
-			KeyLifetime: c.IdempotencyLifetime, RequestTimeout: c.MaxDeadline,
-		},
-	}
-}
-
-func (c *Serve) serverConfig() (regions.Config, error) {
-	proxies, err := limits.ParseProxies(c.TrustedProxies)
+	err := cmp.Or(
+		c.checkName(),
+		c.checkURLs(),
+		c.checkListeners(),
+		c.checkDevSecret(),
+		c.checkClaims(),
+		c.checkRetention(),
+		c.checkClusterFlags(),
+	)
 	if err != nil {
-		return regions.Config{}, cli.WrapFlag("trusted-proxies", err)
+		return err
 	}
-	http, httpErr := c.httpConfig()
-	peers, peersErr := c.peersConfig()
-	return regions.Config{
-		Node:          c.Name,
-		Region:        routing.Region(cmp.Or(c.Region, defaultRegion)),
-		HTTP:          http,
-		Peers:         peers,
-		Auth:          c.authConfig(),
-		ReportHops:    c.IndexPage != "",
-		PrivateCounts: c.PrivateCounts,
-		Dislikes:      likewisev1.DislikeMode(likewisev1.DislikeMode_value["DISLIKES_"+strings.ToUpper(c.Dislikes)]),
-		VideoIDs:      c.VideoIDs,
-		Deadline:      c.Deadline,
-		MaxDeadline:   c.MaxDeadline,
-		IdleTimeout:   c.IdleTimeout,
-		DrainTimeout:  c.DrainTimeout * 4 / 5, // the last fifth is for committing the accepted writes
-		Counts: regions.CountsConfig{
-			Videos: c.CountsVideos, RefreshAfter: c.CountsRefresh, MaxAge: orZero(c.CountsMaxAge), MaxStale: c.CountsMaxStale,
-		},
-		Limits:         c.limitsConfig(),
-		TrustedProxies: proxies, WatchStreams: c.WatchStreams, WatchStreamsPerClient: c.WatchStreamsPerClient,
-	}, cmp.Or(httpErr, peersErr)
+
+	c.Server.Region = routing.Region(cmp.Or(c.Region, defaultRegion))
+	c.Store.Committer.RequestTimeout = c.Server.MaxDeadline
+	c.Retention.Idempotency = c.Store.Committer.KeyLifetime
+	c.configureAuth()
+
+	if err := c.configureHTTP(); err != nil {
+		return err
+	}
+	if err := c.configurePeers(); err != nil {
+		return err
+	}
+	if err := c.Server.Validate(); err != nil || c.single() {
+		return err
+	}
+
+	return c.configureGossip()
 }
 
-func (c *Serve) httpConfig() (regions.HTTPConfig, error) {
-	page, err := readFile("index-page", c.IndexPage)
-	cfg := regions.HTTPConfig{
-		CORSOrigins: c.CORSOrigins, AllowedHosts: c.AllowedHosts, CheckPublicHost: c.usesDevSecret(),
-		CountsMaxAge: c.CountsHTTPMaxAge, IndexPage: page,
+func (c *Serve) configureHTTP() (err error) {
+	cfg := &c.Server
+
+	cfg.TrustedProxies, err = limits.ParseProxies(c.TrustedProxies)
+	if err != nil {
+		return cli.WrapFlag("trusted-proxies", err)
 	}
+
+	cfg.HTTP.CheckPublicHost = c.usesDevSecret()
 	if c.TLSCert != "" || c.TLSKey != "" {
-		cfg.ReadTLS = c.readAPITLS
+		cfg.HTTP.ReadTLS = c.readAPITLS
 	}
-	return cfg, err
+
+	cfg.ReportHops = c.IndexPage != ""
+	cfg.HTTP.IndexPage, err = readFile("index-page", c.IndexPage)
+
+	return err
 }
 
-func (c *Serve) authConfig() auth.Config {
-	cfg := auth.Config{
-		Secret:        []byte(c.JWTSecret),
-		SecondSecret:  []byte(c.JWTSecondSecret),
-		RefuseProxied: c.usesDevSecret(),
-		Visitors:      c.Visitors,
-		JWKSFile:      c.JWKSFile,
-		JWKSURL:       c.JWKSURL,
-		JWKSRefresh:   c.JWKSRefresh,
-		UserClaim:     c.JWTUserClaim,
-		Algorithms:    c.JWTAlgorithms,
-		Leeway:        c.JWTLeeway,
-	}
+func (c *Serve) configureAuth() {
+	cfg := &c.Server.Auth
+	cfg.Secret = []byte(c.JWTSecret)
+	cfg.SecondSecret = []byte(c.JWTSecondSecret)
+	cfg.RefuseProxied = c.usesDevSecret()
+
 	if c.DevSecret {
 		cfg.Secret = []byte(cli.DevSecret)
 	}
-	if c.JWTIssuer != anyClaim {
-		cfg.Issuer = c.JWTIssuer
+	if cfg.Issuer == anyClaim {
+		cfg.Issuer = ""
 	}
-	if !slices.Contains(c.JWTAudience, anyClaim) {
-		cfg.Audience = c.JWTAudience
+	if slices.Contains(cfg.Audience, anyClaim) {
+		cfg.Audience = nil
 	}
-	return cfg
 }
 
 // readFile returns the content of the file that a flag names, or nil if the flag is not set.
@@ -129,48 +99,49 @@ func readFile(flag, path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
+
 	content, err := cli.ReadFile(path)
 	if err == nil && len(content) == 0 {
 		err = errors.New(path + " is empty")
 	}
-	return content, cli.WrapFlag(flag, err)
-}
 
-// orZero returns zero for an absent flag. The package that receives the zero chooses the database's default.
-func orZero[T any](flag *T) (value T) {
-	if flag != nil {
-		value = *flag
-	}
-	return value
+	return content, cli.WrapFlag(flag, err)
 }
 
 // textFlag is the name and the value of a flag.
 type textFlag struct{ name, value string }
 
 func (c *Serve) checkName() error {
-	return cli.WrapFlag("name", routing.Node{Name: c.Name, Region: defaultRegion, Incarnation: 1}.Validate())
+	return cli.WrapFlag("name", routing.Node{Name: c.Server.Node, Region: defaultRegion, Incarnation: 1}.Validate())
 }
 
 func (c *Serve) checkURLs() error {
-	if c.DatabaseURL == "" {
+	if c.Store.URL == "" {
 		return cli.FlagErrorf("database-url", "is empty: want postgres://user:password@host:port/name")
 	}
-	return cmp.Or(cli.CheckDatabaseURL("database-url", c.DatabaseURL), cli.CheckDatabaseURL("follower-url", c.FollowerURL),
-		cli.WrapFlag("schema", sqldb.SchemaName(c.Schema).Validate()))
+
+	return cmp.Or(
+		cli.CheckDatabaseURL("database-url", c.Store.URL),
+		cli.CheckDatabaseURL("follower-url", c.Store.FollowerURL),
+		cli.WrapFlag("schema", c.Store.Schema.Validate()),
+	)
 }
 
 // checkListeners checks the form of each address. It refuses the development secret on a listener for clients or
 // operators that other machines can reach.
 func (c *Serve) checkListeners() error {
-	for _, flag := range []textFlag{{"listen", c.Listen}, {"ops-listen", cmp.Or(c.OpsListen, defaultOpsListen)}} {
+	for _, flag := range []textFlag{{"listen", c.Server.Listen}, {"ops-listen", cmp.Or(c.OpsListen, defaultOpsListen)}} {
 		host, _, ok := splitHostPort(flag.value)
 		if !ok {
 			return cli.FlagErrorf(flag.name, "want host:port, such as 127.0.0.1:8080 or :8080, have %q", flag.value)
 		}
+
 		if loopback := host == "localhost" || net.ParseIP(host).IsLoopback(); !loopback && c.usesDevSecret() && !c.DevSecretPublic {
-			return cli.FlagErrorf(flag.name, "%s is not a loopback address, and the development secret is publicly known: use a secret of your own, or confirm with --dev-secret-public", flag.value)
+			return cli.FlagErrorf(flag.name, "%s is not a loopback address, and the development secret is publicly known: "+
+				"use a secret of your own, or confirm with --dev-secret-public", flag.value)
 		}
 	}
+
 	return nil
 }
 
@@ -188,7 +159,7 @@ func (c *Serve) usesDevSecret() bool {
 	return c.DevSecret || strings.TrimSpace(c.JWTSecret) == cli.DevSecret
 }
 
-func (c *Serve) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
+func (c *Serve) hasKeySet() bool { return c.Server.Auth.JWKSFile != "" || c.Server.Auth.JWKSURL != "" }
 
 // checkDevSecret refuses the development secret beside real keys, because any client could then forge tokens.
 func (c *Serve) checkDevSecret() error {
@@ -209,20 +180,15 @@ func (c *Serve) checkDevSecret() error {
 // checkClaims makes the operator choose an issuer and an audience for a key set.
 func (c *Serve) checkClaims() error {
 	switch {
-	case c.hasKeySet() && c.JWTIssuer == "":
-		return cli.FlagErrorf("jwt-issuer", "is required with a key set, which may also sign for other tenants: give the claim iss of your tokens, or %q", anyClaim)
-	case c.hasKeySet() && len(c.JWTAudience) == 0:
-		return cli.FlagErrorf("jwt-audience", "is required with a key set, which may also sign for other services: give the claim aud of your tokens, or %q", anyClaim)
-	case len(c.JWTAudience) > 1 && slices.Contains(c.JWTAudience, anyClaim):
+	case c.hasKeySet() && c.Server.Auth.Issuer == "":
+		return cli.FlagErrorf("jwt-issuer",
+			"is required with a key set, which may also sign for other tenants: give the claim iss of your tokens, or %q", anyClaim)
+	case c.hasKeySet() && len(c.Server.Auth.Audience) == 0:
+		return cli.FlagErrorf("jwt-audience",
+			"is required with a key set, which may also sign for other services: give the claim aud of your tokens, or %q", anyClaim)
+	case len(c.Server.Auth.Audience) > 1 && slices.Contains(c.Server.Auth.Audience, anyClaim):
 		return cli.FlagErrorf("jwt-audience", "want either names or %q, have both", anyClaim)
 	default:
 		return nil
-	}
-}
-
-func (c *Serve) limitsConfig() limits.Config {
-	return limits.Config{
-		Reactions: c.LimitReactions, Bytes: c.LimitBytes, NetworkBytes: c.LimitNetworkBytes, Erasures: c.LimitErasures,
-		Calls: c.LimitCalls, CacheMisses: c.LimitCacheMisses, WaitingWrites: c.LimitWaitingWrites, Visitors: c.LimitVisitors,
 	}
 }

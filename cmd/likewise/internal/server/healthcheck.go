@@ -22,7 +22,8 @@ type Healthcheck struct {
 
 // Help implements kong.HelpProvider.
 func (*Healthcheck) Help() string {
-	return `Call /healthz of a node on this machine, as a container's health check. Print nothing and exit with 0 if the node serves, or else exit with 1. The command reads the node's environment variables, but not its --config file.
+	return `Call /healthz of a node on this machine, as a container's health check. Print nothing and exit with 0 if the
+node serves, or else exit with 1. The command reads the node's environment variables, but not its --config file.
 
 Example:
   likewise healthcheck`
@@ -41,25 +42,30 @@ func (c *Healthcheck) check(ctx context.Context) error {
 	if isAllInterfaces(host) {
 		host = "127.0.0.1" // a listener on [::] also accepts IPv4
 	}
+
 	scheme := "http://"
 	if c.TLSCert != "" {
 		scheme = "https://"
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+net.JoinHostPort(host, port)+"/healthz", http.NoBody)
 	if err != nil {
 		return cli.WrapFlag("listen", err)
 	}
-	client := &http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the certificate names the public host, and the call carries no secret
-	}}
+
+	// The certificate names the public host, not this address.
+	unverified := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the call carries no secret
+	client := &http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: unverified}}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("no node answers: start the node, or correct --listen (%w)", err)
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s returned %s", req.URL, resp.Status)
 	}
+
 	return nil
 }

@@ -15,46 +15,52 @@ import (
 
 // newJobs creates the node's background jobs and registers their metrics. Each job runs until its context ends.
 func (n *node) newJobs() []func(context.Context) {
-	flags := n.cfg.flags
 	runsErasures := func() bool { return slices.Contains(n.homeSlots(), 0) } // true on one node of the cluster
 	jobs := []func(context.Context){
 		projection.New(n.store.DB, n.homeSlots, n.log, n.registry).Run,
 		erasure.NewJob(n.eraser(), runsErasures, n.log, n.log.Named(regions.AuditLogger), n.registry).Run,
 	}
-	if flags.ReconcileRate > 0 {
-		jobs = append(jobs, reconcile.NewJob(n.reconciler(), flags.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
+
+	if n.cfg.ReconcileRate > 0 {
+		jobs = append(jobs, reconcile.NewJob(n.reconciler(), n.cfg.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
 	}
-	if flags.SweepRate > 0 {
-		jobs = append(jobs, retention.New(n.store.DB, retention.Config{
-			Changes: flags.ChangesRetention, Tombstones: flags.TombstoneLifetime, Idempotency: flags.IdempotencyLifetime,
-			Rate: flags.SweepRate, Slots: n.homeSlots, Log: n.log, Registerer: n.registry,
-		}).Run)
+
+	if n.cfg.Retention.Rate > 0 {
+		cfg := n.cfg.Retention
+		cfg.Slots = n.homeSlots
+		cfg.Log = n.log
+		cfg.Registerer = n.registry
+		jobs = append(jobs, retention.New(n.store.DB, cfg).Run)
 	}
-	if flags.DeletedRetention > 0 {
-		jobs = append(jobs, retention.VideoCleanup{Store: n.store, Retention: flags.DeletedRetention, Slots: n.homeSlots, Log: n.log}.Run)
+
+	if n.cfg.DeletedRetention > 0 {
+		jobs = append(jobs, retention.VideoCleanup{Store: n.store, Retention: n.cfg.DeletedRetention, Slots: n.homeSlots, Log: n.log}.Run)
 	}
+
 	return jobs
 }
 
 func (n *node) eraser() erasure.Eraser {
 	eraser := erasure.Eraser{Store: n.store}
-	if flags := n.cfg.flags; flags.SweepRate > 0 {
-		eraser.Retention = max(flags.ChangesRetention, flags.TombstoneLifetime, flags.IdempotencyLifetime)
+	if cfg := n.cfg.Retention; cfg.Rate > 0 {
+		eraser.Retention = max(cfg.Changes, cfg.Tombstones, cfg.Idempotency)
 	}
+
 	return eraser
 }
 
 func (n *node) reconciler() reconcile.Reconciler {
-	return reconcile.Reconciler{Store: n.store.DB, Actor: "node " + n.cfg.server.Node}
+	return reconcile.Reconciler{Store: n.store.DB, Actor: "node " + n.cfg.Server.Node}
 }
 
 // homeSlots returns the slots whose home node is this node.
 func (n *node) homeSlots() (slots []storage.Slot) {
 	current := n.routes.Map()
 	for slot := range routing.Slots {
-		if home, ok := current.HomeNode(routing.Slot(slot)); ok && home.Name == n.cfg.server.Node {
+		if home, ok := current.HomeNode(routing.Slot(slot)); ok && home.Name == n.cfg.Server.Node {
 			slots = append(slots, storage.Slot(slot))
 		}
 	}
+
 	return slots
 }

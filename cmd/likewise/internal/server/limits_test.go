@@ -10,22 +10,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/alecthomas/kong"
+	"github.com/creasty/defaults"
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/limits"
 	"likewise/storage"
 )
 
-func defaultLimits(t *testing.T) limits.Config {
-	t.Helper()
-
-	var flags Serve
-	parsed, err := kong.Trace(kong.Must(&flags), nil)
-	require.NoError(t, err)
-	require.NoError(t, parsed.ApplyDefaults())
-
-	return flags.limitsConfig()
+func defaultLimits() (cfg limits.Config) {
+	defaults.MustSet(&cfg)
+	return cfg
 }
 
 // keyedLike returns a like by the numbered user. Its ids and its idempotency key have the given lengths.
@@ -70,7 +64,7 @@ func TestDefaultLimitsBoundDailyBytesAsDocumented(t *testing.T) {
 		{"all visitors of one network", "school", 1000, 50e6},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			limiter := limits.New(defaultLimits(t), nil)
+			limiter := limits.New(defaultLimits(), nil)
 			ticks := time.Tick(10 * time.Second)
 			row := "| " + client.name
 
@@ -99,7 +93,7 @@ func TestDefaultLimitsLet1000VisitorsOfANetworkLike20PostsEach(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		limiter := limits.New(defaultLimits(t), nil)
+		limiter := limits.New(defaultLimits(), nil)
 
 		for i := range 1000 * 20 {
 			_, err := limiter.Receive(t.Context(), "school", keyedLike(i/20, 47, 40, 43), new(disk).commit)

@@ -13,24 +13,26 @@ import (
 )
 
 func (n *node) listen(ctx context.Context) (err error) {
-	flags := n.cfg.flags
-	if n.apiListener, err = regions.Listen(ctx, flags.Listen); err != nil {
-		return listenError("listen", flags.Listen, err)
+	if n.apiListener, err = regions.Listen(ctx, n.cfg.Server.Listen); err != nil {
+		return listenError("listen", n.cfg.Server.Listen, err)
 	}
-	if !flags.single() {
-		if n.peerListener, err = regions.Listen(ctx, flags.PeerListen); err != nil {
-			return listenError("peer-listen", flags.PeerListen, err)
+
+	if !n.cfg.single() {
+		if n.peerListener, err = regions.Listen(ctx, n.cfg.Peers.Listen); err != nil {
+			return listenError("peer-listen", n.cfg.Peers.Listen, err)
 		}
-		if err := probeGossipPort(ctx, flags.GossipListen); err != nil {
-			return listenError("gossip-listen", flags.GossipListen, err)
+		if err := probeGossipPort(ctx, n.cfg.Gossip.BindAddr); err != nil {
+			return listenError("gossip-listen", n.cfg.Gossip.BindAddr, err)
 		}
 	}
-	if flags.OpsListen == "" {
+
+	if n.cfg.OpsListen == "" {
 		n.opsListener, err = listenOrFreePort(ctx, defaultOpsListen, n.log)
 		return listenError("ops-listen", defaultOpsListen, err)
 	}
-	n.opsListener, err = regions.Listen(ctx, flags.OpsListen)
-	return listenError("ops-listen", flags.OpsListen, err)
+
+	n.opsListener, err = regions.Listen(ctx, n.cfg.OpsListen)
+	return listenError("ops-listen", n.cfg.OpsListen, err)
 }
 
 // listenOrFreePort opens the operators' listener on a free port if addr is in use. So several nodes can start on one
@@ -41,9 +43,11 @@ func listenOrFreePort(ctx context.Context, addr string, log *zap.Logger) (net.Li
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return listener, err
 	}
+
 	if listener, err = lc.Listen(ctx, "tcp", "127.0.0.1:0"); err == nil {
 		log.Warn("the default port of --ops-listen is in use: using a free port", zap.Stringer("ops_listen", listener.Addr()))
 	}
+
 	return listener, err
 }
 
@@ -55,10 +59,12 @@ func probeGossipPort(ctx context.Context, addr string) error {
 		return err
 	}
 	defer tcp.Close()
+
 	udp, err := lc.ListenPacket(ctx, "udp", addr)
 	if err != nil {
 		return err
 	}
+
 	return udp.Close()
 }
 

@@ -18,6 +18,7 @@ func newLogger(w io.Writer, format, level string) *zap.Logger {
 	if err != nil {
 		enabled = zapcore.InfoLevel
 	}
+
 	core := cli.NewLogger(w, format, enabled).Core()
 	// A client can cause any number of log lines. So each second, the sampler keeps the first 100 lines of a message,
 	// and then one line in 100.
@@ -61,9 +62,11 @@ type startupBuffer struct {
 func (b *startupBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.flushed {
 		return b.out.Write(p)
 	}
+
 	b.pending = append(b.pending, p...)
 	return len(p), nil
 }
@@ -72,8 +75,10 @@ func (b *startupBuffer) Write(p []byte) (int, error) {
 func (b *startupBuffer) flush() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if !b.flushed {
 		_, _ = b.out.Write(b.pending) // the log is the only place to report a failure
-		b.pending, b.flushed = nil, true
+		b.pending = nil
+		b.flushed = true
 	}
 }

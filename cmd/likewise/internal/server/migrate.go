@@ -35,7 +35,8 @@ type Migrate struct {
 
 // Help implements kong.HelpProvider.
 func (*Migrate) Help() string {
-	return `Create the missing tables and columns. It is safe to run migrate again, or from several machines at once. To change the regions of an existing database, use "likewise topology".
+	return `Create the missing tables and columns. It is safe to run migrate again, or from several machines at once. To
+change the regions of an existing database, use "likewise topology".
 
 Example:
   likewise migrate --database-url postgres://localhost/likewise --regions eu,us,ap`
@@ -45,6 +46,7 @@ Example:
 func (c *Migrate) spec() (schema.Spec, error) {
 	homes, err := cli.ContiguousRegions(c.Regions)
 	spec := schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive), Roles: c.Roles}
+
 	switch {
 	case !c.Print && c.DatabaseURL == "":
 		return spec, errors.New("--database-url (or LIKEWISE_DATABASE_URL) is missing")
@@ -64,6 +66,7 @@ func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	if c.Print {
 		return c.printStatements(std.Out, spec)
 	}
@@ -71,7 +74,9 @@ func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
 }
 
 func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
-	dialect, database := sqldb.Dialect(c.DB), cli.DatabaseName(c.DatabaseURL)
+	dialect := sqldb.Dialect(c.DB)
+	database := cli.DatabaseName(c.DatabaseURL)
+
 	if c.JSON {
 		statements, err := spec.Statements(dialect, database)
 		if err != nil {
@@ -79,10 +84,12 @@ func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
 		}
 		return cli.PrintJSON(w, map[string]any{"db": dialect, "statements": statements})
 	}
+
 	script, err := spec.Script(dialect, database)
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	_, err = io.WriteString(w, script)
 	return err
 }
@@ -93,9 +100,11 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 		return err
 	}
 	defer store.Close()
+
 	if c.DB != "" && c.DB != string(store.Dialect()) {
 		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.Dialect())
 	}
+
 	isNew := errors.Is(store.CheckVersion(ctx), sqldb.ErrNoSchema)
 	bar := cli.NewProgress(std, "migrating", -1)
 	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
@@ -103,13 +112,16 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	if err != nil {
 		return err
 	}
+
 	topology, err := cli.ReadTopology(ctx, store)
 	if err != nil {
 		return err
 	}
 	if wanted := slices.Compact(slices.Sorted(slices.Values(spec.Homes[:]))); regionList(topology) != strings.Join(wanted, ", ") {
-		return usageErrorf("regions", `this database serves the regions %s: name those, or change them with "likewise topology"`, regionList(topology))
+		return usageErrorf("regions", `this database serves the regions %s: name those, or change them with "likewise topology"`,
+			regionList(topology))
 	}
+
 	switch mode := projection.Mode(c.Counting); {
 	case mode == "":
 	case isNew:
@@ -120,6 +132,7 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	if err != nil {
 		return err
 	}
+
 	return c.printResult(std.Out, topology, newRoles)
 }
 
@@ -127,13 +140,16 @@ func migrateAndListNewRoles(ctx context.Context, store *sqlstore.Store, spec sch
 	if !spec.Roles {
 		return nil, store.Migrate(ctx, spec)
 	}
+
 	before, err := store.Roles(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := store.Migrate(ctx, spec); err != nil {
 		return nil, err
 	}
+
 	after, err := store.Roles(ctx)
 	return slices.DeleteFunc(after, func(role string) bool { return slices.Contains(before, role) }), err
 }
@@ -142,13 +158,16 @@ func (c *Migrate) printResult(w io.Writer, topology routing.Topology, newRoles [
 	if c.JSON {
 		return cli.PrintJSON(w, map[string]any{"epoch": topology.Epoch, "regions": topology.Regions(), "roles_created": notNull(newRoles)})
 	}
+
 	fmt.Fprintf(w, "schema is up to date; topology epoch %d: %s\n", topology.Epoch, regionList(topology))
 	switch {
 	case len(newRoles) > 0:
-		fmt.Fprintf(w, "roles created: %s. Give each a certificate or a password: ALTER ROLE %s PASSWORD '…'\n", strings.Join(newRoles, ", "), newRoles[0])
+		fmt.Fprintf(w, "roles created: %s. Give each a certificate or a password: ALTER ROLE %s PASSWORD '…'\n",
+			strings.Join(newRoles, ", "), newRoles[0])
 	case c.Roles:
 		fmt.Fprintln(w, "all roles exist already, and have their rights")
 	}
+
 	return nil
 }
 
@@ -157,6 +176,7 @@ func (c *Migrate) explain(err error) error {
 	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
 		return cli.WrapFlag("regions", missing)
 	}
+
 	switch otherGoal, hasOtherGoal := errors.AsType[*schema.SurvivalError](err); {
 	case hasOtherGoal:
 		return usageErrorf("survive", `%w: "likewise topology apply --survive %s" changes it`, otherGoal, c.Survive)
@@ -180,6 +200,7 @@ func regionList(topology routing.Topology) string {
 	for _, region := range topology.Regions() {
 		names = append(names, string(region))
 	}
+
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }

@@ -26,7 +26,7 @@ import (
 
 // node holds the parts of a serving process.
 type node struct {
-	cfg      config
+	cfg      *Serve
 	log      *zap.Logger
 	registry *prometheus.Registry
 	traces   *sdktrace.TracerProvider // nil if tracing is off
@@ -45,32 +45,38 @@ type routes interface {
 }
 
 // runNode runs a node until ctx ends. It calls onServing when the node has begun to serve.
-func runNode(ctx context.Context, cfg config, log *zap.Logger, onServing func()) error {
-	if cfg.flags.Region == "" {
-		region, err := storedRegion(ctx, cfg.store)
+func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func()) error {
+	if cfg.Region == "" {
+		region, err := storedRegion(ctx, cfg.Store)
 		if err != nil {
 			return err
 		}
-		cfg.server.Region = routing.Region(region)
+		cfg.Server.Region = routing.Region(region)
 	}
+
 	n := &node{
 		cfg:      cfg,
-		log:      log.With(zap.String("node", cfg.server.Node), zap.String("region", string(cfg.server.Region))),
+		log:      log.With(zap.String("node", cfg.Server.Node), zap.String("region", string(cfg.Server.Region))),
 		registry: prometheus.NewRegistry(),
 	}
+
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	promauto.With(n.registry).NewGauge(prometheus.GaugeOpts{
-		Name: "likewise_build_info", Help: "Always 1. The label is the version of this node's binary.",
+		Name:        "likewise_build_info",
+		Help:        "Always 1. The label is the version of this node's binary.",
 		ConstLabels: prometheus.Labels{"version": cli.BinaryVersion()},
 	}).Set(1)
+
 	defer n.flushTraces(ctx)
 	defer n.close()
+
 	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
 	for _, step := range []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openRoutes, n.openServer} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
+
 	return n.run(ctx, onServing)
 }
 
@@ -81,29 +87,34 @@ func (n *node) close() {
 			listener.Close() // already closed if the server ran
 		}
 	}
+
 	if n.store != nil {
 		n.store.Close()
 	}
 }
 
 func (n *node) openStore(ctx context.Context) (err error) {
-	cfg := n.cfg.store
-	cfg.Log, cfg.Registerer = n.log, n.registry
+	cfg := n.cfg.Store
+	cfg.Log = n.log
+	cfg.Registerer = n.registry
 	// A cold video has one counter shard in each region, so that a read of its counts touches few rows.
 	cfg.Committer.ColdSlot = func(slot storage.Slot) storage.Slot { return cli.LowestSlot(n.routes.Map().Topology(), slot) }
+
 	if n.store, err = sqlstore.Open(ctx, cfg); err != nil {
 		return err
 	}
-	counts := &n.cfg.server.Counts
+
+	counts := &n.cfg.Server.Counts
 	counts.MaxAge = cmp.Or(counts.MaxAge, n.store.MaxAge())
 	if err := counts.Validate(); err != nil { // the database's default may exceed --counts-max-stale
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	return nil
 }
 
 func (n *node) openRoutes(ctx context.Context) error {
-	if n.cfg.flags.single() {
+	if n.cfg.single() {
 		return n.openSingle(ctx)
 	}
 	return n.openGossip(ctx)
@@ -111,22 +122,30 @@ func (n *node) openRoutes(ctx context.Context) error {
 
 // openSingle creates the routes of a single node. Only a single node migrates its database itself.
 func (n *node) openSingle(ctx context.Context) error {
-	self := routing.Node{Name: n.cfg.server.Node, Region: n.cfg.server.Region, Version: cli.BinaryVersion()}
+	self := routing.Node{Name: n.cfg.Server.Node, Region: n.cfg.Server.Region, Version: cli.BinaryVersion()}
 	if err := n.migrateIfNeeded(ctx); err != nil {
 		return err
 	}
+
 	topology, err := n.readTopology(ctx)
 	if err != nil {
 		return err
 	}
 	if !slices.Equal(topology.Regions(), []routing.Region{self.Region}) {
-		return usageErrorf("region", "this database serves the regions %s, but a single node would serve only %s: correct --region or --database-url, or add --join", regionList(topology), self.Region)
+		return usageErrorf("region", "this database serves the regions %s, but a single node would serve only %s: "+
+			"correct --region or --database-url, or add --join", regionList(topology), self.Region)
 	}
+
 	if err := n.store.CheckRights(ctx); err != nil {
 		return err
 	}
+
 	n.routes, err = membership.NewSingle(membership.SingleConfig{
-		Self: self, Topology: n.readTopology, Initial: topology, Log: n.log, Registerer: n.registry,
+		Self:       self,
+		Topology:   n.readTopology,
+		Initial:    topology,
+		Log:        n.log,
+		Registerer: n.registry,
 	})
 	return err
 }
@@ -139,14 +158,17 @@ func (n *node) migrateIfNeeded(ctx context.Context) error {
 	if !tooOld && !errors.Is(versionErr, sqldb.ErrNoSchema) {
 		return versionErr
 	}
-	homes, err := cli.ContiguousRegions([]string{string(n.cfg.server.Region)})
+
+	homes, err := cli.ContiguousRegions([]string{string(n.cfg.Server.Region)})
 	if err != nil {
 		return err
 	}
+
 	err = n.store.Migrate(ctx, schema.Spec{Homes: homes})
 	if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok && refused.Reason == sqldb.ReasonNoRights && tooOld {
 		return versionErr // tells the operator to run migrate
 	}
+
 	return err
 }
 
@@ -157,20 +179,26 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 	if err := n.store.CheckRights(ctx); err != nil {
 		return err
 	}
-	cfg := n.cfg.gossip
-	cfg.Topology, cfg.Log, cfg.Registerer = n.readTopology, n.log, n.registry
+
+	cfg := n.cfg.Gossip
+	cfg.Topology = n.readTopology
+	cfg.Log = n.log
+	cfg.Registerer = n.registry
 	cfg.Self.PeerAddr = cmp.Or(cfg.Self.PeerAddr, n.peerListener.Addr().String())
+
 	if cfg.Initial, err = n.readTopology(ctx); err != nil {
 		return err
 	}
 	if err := n.checkRegion(ctx, cfg.Initial); err != nil {
 		return err
 	}
+
 	incarnation, err := n.store.NextIncarnation(ctx, cfg.Self.Name)
 	if err != nil {
 		return err
 	}
 	cfg.Self.Incarnation = uint64(incarnation) //nolint:gosec // the table allows only positive values
+
 	n.gossip, err = membership.NewGossip(cfg)
 	n.routes = n.gossip
 	return err
@@ -179,17 +207,20 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 // checkRegion refuses a region that was never part of the topology. A region that has lost all its slots keeps its
 // nodes, which forward writes.
 func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error {
-	region := n.cfg.server.Region
+	region := n.cfg.Server.Region
 	if slices.Contains(topology.Regions(), region) {
 		return nil
 	}
+
 	known, err := n.store.KnownRegions(ctx)
 	if err != nil {
 		return err
 	}
 	if !slices.Contains(known, string(region)) {
-		return usageErrorf("region", "this database serves the regions %s, not %s: correct --region or --database-url", regionList(topology), region)
+		return usageErrorf("region", "this database serves the regions %s, not %s: correct --region or --database-url",
+			regionList(topology), region)
 	}
+
 	n.log.Warn("this region serves no slots: the node forwards writes to other regions", zap.String("regions", regionList(topology)))
 	return nil
 }
@@ -199,8 +230,11 @@ func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
 }
 
 func (n *node) openServer(ctx context.Context) (err error) {
-	cfg := n.cfg.server
-	cfg.Listener, cfg.OpsListener = n.apiListener, n.opsListener
+	cfg := n.cfg.Server
+	cfg.Listener = n.apiListener
+	cfg.OpsListener = n.opsListener
+	cfg.DrainTimeout = cfg.DrainTimeout * 4 / 5 // the last fifth is for committing the accepted writes
+
 	deps := regions.Deps{
 		Store:       n.store,
 		ReadOwn:     n.store.GetWithCounts,
@@ -220,10 +254,13 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		deps.Tracer = n.traces.Tracer("likewise")
 	}
 	if n.gossip != nil {
-		cfg.Peers.Listener, deps.AnnounceLeaving = n.peerListener, n.gossip.Leave
+		cfg.Peers.Listener = n.peerListener
+		deps.AnnounceLeaving = n.gossip.Leave
 	}
+
 	if n.server, err = regions.New(cfg, deps); err != nil {
 		return err
 	}
+
 	return n.server.LoadKeys(ctx)
 }

@@ -30,15 +30,18 @@ func (n *node) run(ctx context.Context, onServing func()) error {
 	delayed, stopServing := n.withDrainDelay(ctx, opened)
 	defer stopServing()
 	group, serveCtx := errgroup.WithContext(delayed)
-	context.AfterFunc(serveCtx, func() { time.AfterFunc(n.cfg.flags.DrainTimeout, abortDrain) })
+	context.AfterFunc(serveCtx, func() { time.AfterFunc(n.cfg.Server.DrainTimeout, abortDrain) })
+
 	jobs := n.newJobs()
 	group.Go(func() error {
 		defer stopStore()
+
 		n.warmUp(serveCtx)
 		if err := n.server.Open(); err != nil {
 			return err
 		}
 		close(opened)
+
 		return n.server.Run(serveCtx)
 	})
 	group.Go(func() error {
@@ -46,13 +49,16 @@ func (n *node) run(ctx context.Context, onServing func()) error {
 		return n.store.Run(storeCtx, drainCtx)
 	})
 	group.Go(func() error { return n.routes.Run(routesCtx) })
+
 	var background sync.WaitGroup
 	for _, job := range jobs {
 		background.Go(func() { job(serveCtx) })
 	}
 	background.Go(func() { n.announce(serveCtx, opened, onServing) })
+
 	err := group.Wait()
 	background.Wait()
+
 	n.log.Info("stopped", zap.Error(err))
 	return err
 }
@@ -61,6 +67,7 @@ func (n *node) run(ctx context.Context, onServing func()) error {
 func (n *node) warmUp(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, warmUpTimeout)
 	defer cancel()
+
 	if err := n.store.Prewarm(limited); err != nil && ctx.Err() == nil {
 		n.log.Warn("could not open all database connections in advance", zap.Error(err))
 	}
@@ -73,18 +80,22 @@ func (n *node) announce(ctx context.Context, opened <-chan struct{}, onServing f
 	case <-ctx.Done():
 		return
 	}
+
 	fields := []zap.Field{zap.Stringer("listen", n.apiListener.Addr()), zap.Stringer("ops_listen", n.opsListener.Addr())}
-	if n.cfg.flags.usesDevSecret() {
+	if n.cfg.usesDevSecret() {
 		n.log.Warn("the development secret is publicly known: every client that reaches this node can act as any user")
 	}
+
 	if n.gossip != nil {
 		addr, err := n.gossip.Addr(ctx)
 		if err != nil {
 			return // the node stopped before gossip started, and run returns the cause
 		}
+
 		n.gossip.SetState(routing.Ready)
 		fields = append(fields, zap.Stringer("peer_listen", n.peerListener.Addr()), zap.String("gossip_listen", addr))
 	}
+
 	n.log.Info("serving", fields...)
 	onServing()
 }
@@ -92,10 +103,11 @@ func (n *node) announce(ctx context.Context, opened <-chan struct{}, onServing f
 // withDrainDelay returns a context that ends --drain-delay after ctx. Health checks fail during the delay. The caller
 // closes opened when the node starts to serve. Before that, the node has no clients and skips the delay.
 func (n *node) withDrainDelay(ctx context.Context, opened <-chan struct{}) (context.Context, context.CancelFunc) {
-	delay := n.cfg.flags.DrainDelay
+	delay := n.cfg.DrainDelay
 	if delay == 0 {
 		return context.WithCancel(ctx)
 	}
+
 	delayed, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	unregister := context.AfterFunc(ctx, func() {
 		select {
@@ -107,6 +119,7 @@ func (n *node) withDrainDelay(ctx context.Context, opened <-chan struct{}) (cont
 			cancel()
 		}
 	})
+
 	return delayed, func() {
 		unregister()
 		cancel()

@@ -3,11 +3,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"os"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,47 +41,37 @@ func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) 
 	if err := checkRanges(parsed.Flags()); err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
-	cfg, err := c.withDefaults().config()
-	if err != nil {
+	if err := c.configure(); err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
 	buffer := &startupBuffer{out: std.Err, flushed: c.LogLevel == "debug"}
 	log := newLogger(buffer, c.LogFormat, c.LogLevel)
 	log.Info("starting", zap.String("version", cli.BinaryVersion()))
 	if unknown := cli.UnknownVariables(parsed.Model); len(unknown) > 0 {
 		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
 	}
-	if err := runNode(ctx, cfg, log, buffer.flush); err != nil {
+
+	if err := runNode(ctx, c, log, buffer.flush); err != nil {
 		return c.explain(err)
 	}
+
 	buffer.flush() // a signal may have stopped the node before it served
 	return nil
 }
 
 // single reports whether the node runs without a cluster.
-func (c *Serve) single() bool { return len(c.Join) == 0 && c.GossipListen == "" }
-
-// withDefaults returns a copy with the defaults that depend on the machine or on other flags.
-func (c *Serve) withDefaults() *Serve {
-	flags := *c
-	if flags.Name == "" {
-		flags.Name, _ = os.Hostname() // without a host name, validation asks for --name
-	}
-	if !flags.single() {
-		flags.GossipListen = cmp.Or(flags.GossipListen, defaultGossipListen)
-		flags.PeerListen = cmp.Or(flags.PeerListen, defaultPeerListen)
-	}
-	return &flags
-}
+func (c *Serve) single() bool { return len(c.Gossip.Seeds) == 0 && c.Gossip.BindAddr == "" }
 
 // checkRanges checks each number and duration against its tags "zero" and "max". The packages would replace 0 by their
 // default, so they cannot refuse it.
 func checkRanges(flags []*kong.Flag) error {
 	for _, flag := range flags {
-		value := reflect.Indirect(flag.Target)
-		if !value.CanInt() {
+		value := flag.Target
+		if !flag.Set || !value.CanInt() { // a flag is not set if its default depends on the database
 			continue
 		}
+
 		limit, err := strconv.ParseInt(flag.Tag.Get("max"), 10, 64) // fails without the tag
 		switch n := value.Int(); {
 		case n <= 0 && !flag.Tag.Has("zero"):
@@ -95,17 +82,19 @@ func checkRanges(flags []*kong.Flag) error {
 			return cli.FlagErrorf(flag.Name, "want at most %d, have %d", limit, n)
 		}
 	}
+
 	return nil
 }
 
 func (c *Serve) checkRetention() error {
-	switch minimum := c.MaxDeadline + 10*time.Second; {
-	case c.SweepRate == 0:
+	switch minimum := c.Server.MaxDeadline + 10*time.Second; {
+	case c.Retention.Rate == 0:
 		return nil
-	case c.ChangesRetention < minimum:
-		return cli.FlagErrorf("changes-retention", "want at least %s (--max-deadline plus 10s), because a node looks up a write with an unknown outcome in the change log", minimum)
-	case c.TombstoneLifetime < storage.MinTombstoneLifetime:
-		return cli.FlagErrorf("tombstone-lifetime", "want at least %s, have %s", storage.MinTombstoneLifetime, c.TombstoneLifetime)
+	case c.Retention.Changes < minimum:
+		return cli.FlagErrorf("changes-retention", "want at least %s (--max-deadline plus 10s), "+
+			"because a node looks up a write with an unknown outcome in the change log", minimum)
+	case c.Retention.Tombstones < storage.MinTombstoneLifetime:
+		return cli.FlagErrorf("tombstone-lifetime", "want at least %s, have %s", storage.MinTombstoneLifetime, c.Retention.Tombstones)
 	default:
 		return nil
 	}
@@ -117,7 +106,8 @@ func (c *Serve) explain(err error) error {
 		return cli.FlagErrorf("name", "%w: stop the other node, or choose another name", taken)
 	}
 	if refused, ok := errors.AsType[*membership.SeedsRefusedError](err); ok {
-		return cli.FlagErrorf("gossip-key", "%s refused this node: give every node the same --gossip-key, and list gossip addresses in --join", strings.Join(refused.Seeds, ", "))
+		return cli.FlagErrorf("gossip-key", "%s refused this node: give every node the same --gossip-key, "+
+			"and list gossip addresses in --join", strings.Join(refused.Seeds, ", "))
 	}
 	if conflict, ok := errors.AsType[*membership.TopologyConflictError](err); ok {
 		return cli.FlagErrorf("database-url", "%w: give both nodes the same database, or correct --join", conflict)
@@ -125,13 +115,14 @@ func (c *Serve) explain(err error) error {
 	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
 		return cli.WrapFlag("region", missing)
 	}
+
 	return cli.ExplainDatabase(c.databaseFlag(err), err)
 }
 
 // databaseFlag returns the flag whose URL caused a connection error.
 func (c *Serve) databaseFlag(err error) string {
 	failure, ok := errors.AsType[*sqldb.ConnectError](err)
-	if ok && matchesURL(failure, c.FollowerURL) && !matchesURL(failure, c.DatabaseURL) {
+	if ok && matchesURL(failure, c.Store.FollowerURL) && !matchesURL(failure, c.Store.URL) {
 		return "follower-url"
 	}
 	return "database-url"
@@ -151,8 +142,10 @@ func storedRegion(ctx context.Context, cfg sqlstore.Config) (string, error) {
 		return "", err
 	}
 	defer store.Close()
+
 	if topology, err := cli.ReadTopology(ctx, store); err == nil { // the node reads the topology again, and reports an error then
 		return string(topology.Regions()[0]), nil
 	}
+
 	return defaultRegion, nil
 }

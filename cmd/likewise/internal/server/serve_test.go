@@ -12,8 +12,8 @@ import (
 func TestConnectErrorNamesTheFlagOfItsURL(t *testing.T) {
 	t.Parallel()
 	var c Serve
-	c.DatabaseURL = "postgres://writer@primary:5432/likewise"
-	c.FollowerURL = "postgres://counts@standby:5432/likewise"
+	c.Store.URL = "postgres://writer@primary:5432/likewise"
+	c.Store.FollowerURL = "postgres://counts@standby:5432/likewise"
 	about := func(user, address string) error {
 		return &sqldb.ConnectError{Reason: sqldb.ReasonNoRights, User: user, Address: address, Database: "likewise"}
 	}
@@ -23,7 +23,7 @@ func TestConnectErrorNamesTheFlagOfItsURL(t *testing.T) {
 	require.Equal(t, "database-url", c.databaseFlag(errors.New("something else")))
 
 	for _, address := range []string{"primary:5433", "primary:54321", "primary-2:5432"} {
-		c.FollowerURL = "postgres://writer@" + address + "/likewise"
+		c.Store.FollowerURL = "postgres://writer@" + address + "/likewise"
 		require.Equal(t, "follower-url", c.databaseFlag(about("writer", address)), address)
 	}
 }

@@ -29,7 +29,8 @@ type Status struct {
 
 // Help implements kong.HelpProvider.
 func (*Status) Help() string {
-	return `One node asks the database and all other nodes. The command needs no token. Exit status: 0 healthy, 1 problems, 3 the node does not answer.
+	return `One node asks the database and all other nodes. The command needs no token. Exit status: 0 healthy, 1 problems,
+3 the node does not answer.
 
 Example:
   likewise status --addr localhost:8180`
@@ -49,18 +50,22 @@ func (c *Status) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	defer node.Close()
+
 	report, err := readReport(ctx, node)
 	if err != nil {
 		return node.Explain(err)
 	}
+
 	if c.JSON {
 		err = cli.PrintJSON(std.Out, report)
 	} else {
 		err = printReport(std.Out, report)
 	}
+
 	if err == nil && len(report.Problems) > 0 {
 		err = cli.WithStatus(cli.StatusRefused, fmt.Errorf("found %s", cli.Plural(len(report.Problems), "problem")))
 	}
+
 	return err
 }
 
@@ -70,18 +75,22 @@ func readReport(ctx context.Context, node *cli.Node) (report status.Report, _ er
 	if err != nil {
 		return report, err
 	}
+
 	resp, err := node.Do(req)
 	if err != nil {
 		return report, connect.NewError(connect.CodeUnavailable, err)
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNotFound {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // the status is enough without the text
 		return report, cli.FlagErrorf("addr", "%s returned %s: %q", node.URL, resp.Status, sqldb.OneLine(string(text)))
 	}
+
 	if err := json.NewDecoder(resp.Body).Decode(&report); err != nil || report.Reporter == "" {
 		return report, connect.NewError(connect.CodeUnimplemented, err)
 	}
+
 	return report, nil
 }
 
@@ -95,6 +104,7 @@ func printReport(w io.Writer, r status.Report) error {
 	if len(r.Problems) == 0 {
 		fmt.Fprintln(w, "OK       no problems")
 	}
+
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nregion\tnode\tstate\tversion\tslots\tfollower lag\tretention lag")
 	for _, region := range r.Regions {
@@ -102,11 +112,13 @@ func printReport(w io.Writer, r status.Report) error {
 		if len(region.Nodes) == 0 {
 			fmt.Fprintf(table, "%s\t-\t-\t-\t-\t-\t-\n", name)
 		}
+
 		for _, n := range region.Nodes {
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%s\n", name, n.Name, n.State, n.Version, n.Slots, lagCells(n.Health))
 			name = ""
 		}
 	}
+
 	printDatabase(table, r.Database)
 	fmt.Fprintf(table, "reported by\t%s\n", r.Reporter)
 	return table.Flush()
@@ -117,6 +129,7 @@ func lagCells(h *status.Health) string {
 	if h == nil {
 		return "-\t-"
 	}
+
 	follower := "-"
 	if h.FollowerLag != nil {
 		follower = status.FormatSeconds(*h.FollowerLag)
@@ -124,6 +137,7 @@ func lagCells(h *status.Health) string {
 	if h.Follower != "" && h.Follower != "up" {
 		follower += " (" + h.Follower + ")"
 	}
+
 	return follower + "\t" + status.FormatSeconds(h.RetentionLag)
 }
 
@@ -132,20 +146,24 @@ func printDatabase(w io.Writer, db status.Database) {
 		fmt.Fprintf(w, "\ndatabase\t%s, not readable\n", db.Kind)
 		return
 	}
+
 	counting := "sync"
 	if db.AsyncSlots > 0 {
 		counting = fmt.Sprintf("async in %d of %d slots, projection lag %s", db.AsyncSlots, storage.Slots, status.FormatSeconds(db.ProjectionLag))
 	}
+
 	erasures := "none pending"
 	if db.PendingErasures > 0 {
 		erasures = fmt.Sprintf("%d pending, the oldest for %s", db.PendingErasures, status.FormatSeconds(db.ErasureLag))
 	}
+
 	fmt.Fprintf(w, "\ndatabase\t%s, schema version %d\ncounting\t%s\nerasures\t%s\n", db.Kind, db.SchemaVersion, counting, erasures)
 }
 
 // describeDatabase reads the lags from the tables and not from the jobs' metrics, because a stopped job updates no metric.
 func (n *node) describeDatabase(ctx context.Context) status.Database {
 	db := status.Database{Kind: string(n.store.Dialect())}
+
 	var reads errgroup.Group
 	reads.Go(func() error {
 		version, err := n.store.Version(ctx)
@@ -154,16 +172,20 @@ func (n *node) describeDatabase(ctx context.Context) status.Database {
 	})
 	reads.Go(func() error {
 		slots, lag, err := projection.Lag(ctx, n.store.DB)
-		db.AsyncSlots, db.ProjectionLag = slots, lag.Seconds()
+		db.AsyncSlots = slots
+		db.ProjectionLag = lag.Seconds()
 		return err
 	})
 	reads.Go(func() error {
 		pending, lag, err := erasure.Pending(ctx, n.store)
-		db.PendingErasures, db.ErasureLag = pending, lag.Seconds()
+		db.PendingErasures = pending
+		db.ErasureLag = lag.Seconds()
 		return err
 	})
+
 	if err := reads.Wait(); err != nil {
 		return status.Database{Kind: db.Kind, Error: sqldb.OneLine(err.Error())}
 	}
+
 	return db
 }

@@ -47,6 +47,7 @@ func (f topologyFlags) withStore(ctx context.Context, cfg sqlstore.Config, use f
 		return err
 	}
 	defer store.Close()
+
 	return cli.ExplainDatabase("database-url", use(store))
 }
 
@@ -62,31 +63,39 @@ func (c *topologyShow) Run(ctx context.Context, std cli.Streams) error {
 		if err != nil {
 			return err
 		}
+
 		ranges := slotRanges(topology.Regions)
 		if c.JSON {
 			return cli.PrintJSON(std.Out, map[string]any{"epoch": topology.Epoch, "slots": ranges})
 		}
+
 		fmt.Fprintf(std.Out, "topology epoch %d\n", topology.Epoch)
 		for _, region := range slices.Sorted(maps.Keys(ranges)) {
 			fmt.Fprintf(std.Out, "%s serves slots %s\n", region, strings.Join(ranges[region], ", "))
 		}
+
 		return nil
 	})
 }
 
 // slotRanges returns each region's slots as ranges, such as "0-84" or "7".
 func slotRanges(served storage.SlotRegions) map[string][]string {
-	ranges, first := map[string][]string{}, 0
+	ranges := map[string][]string{}
+	first := 0
 	for last, region := range served {
 		if rest := served[last+1:]; len(rest) > 0 && rest[0] == region {
 			continue
 		}
+
 		text := strconv.Itoa(first)
 		if last > first {
 			text += "-" + strconv.Itoa(last)
 		}
-		ranges[region], first = append(ranges[region], text), last+1
+
+		ranges[region] = append(ranges[region], text)
+		first = last + 1
 	}
+
 	return ranges
 }
 
@@ -109,13 +118,16 @@ func (c *topologyCounting) Run(ctx context.Context, std cli.Streams) error {
 		if err := c.switchMode(ctx, std, store); err != nil {
 			return err
 		}
+
 		async, _, err := projection.Lag(ctx, store.DB)
 		if err != nil {
 			return err
 		}
+
 		if c.JSON {
 			return cli.PrintJSON(std.Out, map[string]any{"sync_slots": storage.Slots - async, "async_slots": async})
 		}
+
 		_, err = fmt.Fprintf(std.Out, "counting: %d slots sync, %d slots async\n", storage.Slots-async, async)
 		return err
 	})
@@ -125,8 +137,11 @@ func (c *topologyCounting) switchMode(ctx context.Context, std cli.Streams, stor
 	if c.Mode == "" {
 		return nil
 	}
-	progress, done := cli.NewProgress(std, "switching slots", storage.Slots), 0
+
+	progress := cli.NewProgress(std, "switching slots", storage.Slots)
+	done := 0
 	defer progress.Clear()
+
 	err := projection.SetMode(ctx, store.DB, projection.Mode(c.Mode), func(slots int) {
 		done = slots
 		progress.Set(int64(slots))
@@ -134,6 +149,7 @@ func (c *topologyCounting) switchMode(ctx context.Context, std cli.Streams, stor
 	if err != nil {
 		return fmt.Errorf("stopped after %d of %d slots: %w; run the command again to continue", done, storage.Slots, err)
 	}
+
 	return nil
 }
 
@@ -162,16 +178,19 @@ func (f *targetFlags) assign(served storage.SlotRegions) (storage.SlotRegions, e
 		}
 		return schema.Rebalance(served, names), err
 	}
+
 	for _, text := range f.Serve {
 		region, slots, _ := strings.Cut(strings.TrimSpace(text), "=")
 		first, last, ok := cli.ParseSlots(slots)
 		if !ok || routing.Region(region).Validate() != nil {
 			return served, cli.FlagErrorf("serve", "want a region and slots from 0 to %d, such as eu=0-84 or eu=7, have %q", storage.Slots-1, text)
 		}
+
 		for slot := first; slot <= last; slot++ {
 			served[slot] = region
 		}
 	}
+
 	return served, nil
 }
 
@@ -180,10 +199,12 @@ func (f *targetFlags) plan(ctx context.Context, store *sqlstore.Store) (layout s
 	if layout, err = store.Layout(ctx); err != nil {
 		return layout, plan, err
 	}
+
 	served, err := f.assign(layout.Served)
 	if err != nil {
 		return layout, plan, err
 	}
+
 	plan, err = layout.Plan(schema.Target{Served: served, MoveRows: f.MoveRows, Survive: schema.Survival(f.Survive)})
 	return layout, plan, f.explain(err)
 }
@@ -192,6 +213,7 @@ func (f *targetFlags) plan(ctx context.Context, store *sqlstore.Store) (layout s
 func (f *targetFlags) explain(err error) error {
 	missing, isMissing := errors.AsType[*schema.RegionsError](err)
 	_, isBadGoal := errors.AsType[*schema.GoalError](err)
+
 	switch {
 	case isMissing && len(f.Regions) > 0:
 		return cli.WrapFlag("regions", missing)
@@ -215,12 +237,14 @@ func (f *targetFlags) printPlan(w io.Writer, layout schema.Layout, plan schema.P
 	if f.JSON {
 		return cli.PrintJSON(w, newPlanReport(layout, plan))
 	}
+
 	fmt.Fprintf(w, "-- %s, topology epoch %d: %s\n", layout.Dialect, layout.Epoch, slotCounts(layout.Served))
 	if len(plan.Steps) == 0 {
 		fmt.Fprintln(w, "-- There is nothing to do.")
 	} else {
 		fmt.Fprintf(w, "-- %s, each of which can be repeated:\n\n%s", cli.Plural(len(plan.Steps), "step"), schema.Script(plan.Steps))
 	}
+
 	printNotes(w, plan.Notes)
 	return nil
 }
@@ -250,10 +274,12 @@ func slotCounts(served storage.SlotRegions) string {
 	for _, region := range served {
 		counts[region]++
 	}
+
 	var parts []string
 	for _, region := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, region+" serves "+cli.Plural(counts[region], "slot"))
 	}
+
 	return strings.Join(parts, ", ")
 }
 
@@ -269,6 +295,7 @@ func (c *topologyPlan) Run(ctx context.Context, std cli.Streams) error {
 		if err != nil {
 			return err
 		}
+
 		return c.printPlan(std.Out, layout, plan)
 	})
 }
@@ -280,7 +307,8 @@ type topologyApply struct {
 
 // Help implements kong.HelpProvider.
 func (*topologyApply) Help() string {
-	return `The database user must own the tables. Nodes follow the new topology within seconds. A region without slots keeps its nodes, which forward writes. If the command is interrupted, run it again.
+	return `The database user must own the tables. Nodes follow the new topology within seconds. A region without slots
+keeps its nodes, which forward writes. If the command is interrupted, run it again.
 
 Example:
   likewise topology apply --serve us=0-84 --yes`
@@ -296,39 +324,50 @@ func (c *topologyApply) Run(ctx context.Context, std cli.Streams) error {
 				layout, plan, err = c.plan(ctx, store)
 			}
 		}
+
 		switch {
 		case err != nil:
 			return err
 		case len(plan.Steps) == 0:
 			return c.printPlan(std.Out, layout, plan)
 		case !c.Yes:
-			return errors.Join(c.printPlan(std.Out, layout, plan), usageErrorf("yes", "is missing, so nothing was changed: add it to apply this plan"))
+			printErr := c.printPlan(std.Out, layout, plan)
+			return errors.Join(printErr, usageErrorf("yes", "is missing, so nothing was changed: add it to apply this plan"))
 		}
+
 		if err := store.Apply(ctx, plan, &stepPrinter{out: std.Err, total: len(plan.Steps)}); err != nil {
 			return c.explain(fmt.Errorf("%w; run the command again to continue", err))
 		}
+
 		return c.printApplied(ctx, std.Out, store, layout, plan)
 	})
 }
 
 // printApplied prints the new topology, and the work that remains for a second apply.
-func (c *topologyApply) printApplied(ctx context.Context, w io.Writer, store *sqlstore.Store, before schema.Layout, applied schema.Plan) error {
+func (c *topologyApply) printApplied(
+	ctx context.Context, w io.Writer, store *sqlstore.Store, before schema.Layout, applied schema.Plan,
+) error {
 	after, remaining, err := c.plan(ctx, store)
 	if err != nil {
 		return err
 	}
+
 	applied.Notes = append(schema.AdviseServing(before.Served, after.Served), remaining.Notes...)
 	if after.Epoch > before.Epoch {
-		applied.Notes = append(applied.Notes, fmt.Sprintf("Running nodes use epoch %d within seconds. The metric likewise_regions_map_epoch shows each node's epoch.", after.Epoch))
+		applied.Notes = append(applied.Notes, fmt.Sprintf("Running nodes use epoch %d within seconds. "+
+			"The metric likewise_regions_map_epoch shows each node's epoch.", after.Epoch))
 	}
 	if n := len(remaining.Steps); n > 0 {
-		applied.Notes = append(applied.Notes, fmt.Sprintf("Left to do: %s. Run the command again when all nodes use epoch %d.", cli.Plural(n, "step"), after.Epoch))
+		applied.Notes = append(applied.Notes, fmt.Sprintf("Left to do: %s. Run the command again when all nodes use epoch %d.",
+			cli.Plural(n, "step"), after.Epoch))
 	}
+
 	if c.JSON {
 		report := newPlanReport(after, applied)
 		report.Applied = true
 		return cli.PrintJSON(w, report)
 	}
+
 	fmt.Fprintf(w, "%s applied; topology epoch %d: %s\n", cli.Plural(len(applied.Steps), "step"), after.Epoch, slotCounts(after.Served))
 	printNotes(w, applied.Notes)
 	return nil

@@ -27,15 +27,18 @@ const traceFlushTimeout = 2 * time.Second
 // would start, but deliver nothing.
 func tracingEnabled(getenv func(string) string) (bool, error) {
 	lookUp := func(suffix string) (name, value string) {
-		if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; getenv(name) == "" {
+		name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix
+		if getenv(name) == "" {
 			name = "OTEL_EXPORTER_OTLP_" + suffix
 		}
 		return name, getenv(name)
 	}
+
 	exporter := strings.ToLower(getenv("OTEL_TRACES_EXPORTER"))
 	endpointName, endpoint := lookUp("ENDPOINT")
 	protocolName, protocol := lookUp("PROTOCOL")
 	parsed, err := url.Parse(cmp.Or(endpoint, "http://localhost:4318"))
+
 	switch {
 	case strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true"), exporter == "none", exporter == "" && endpoint == "":
 		return false, nil
@@ -59,20 +62,23 @@ func (n *node) openTraces(ctx context.Context) error {
 	if !enabled {
 		return nil
 	}
+
 	service, err := resource.New(ctx, resource.WithAttributes(
 		attribute.String("service.name", "likewise"),
 		attribute.String("service.version", cli.BinaryVersion()),
-		attribute.String("service.instance.id", n.cfg.server.Node),
-		attribute.String("cloud.region", string(n.cfg.server.Region)),
+		attribute.String("service.instance.id", n.cfg.Server.Node),
+		attribute.String("cloud.region", string(n.cfg.Server.Region)),
 	), resource.WithFromEnv())
 	if err != nil {
 		return cli.WithStatus(cli.StatusUsage, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err))
 	}
+
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { n.log.Warn("OpenTelemetry reported an error", zap.Error(err)) }))
 	exporter, err := otlptracehttp.New(ctx)
 	if err != nil {
 		return fmt.Errorf("create the exporter of traces: %w", err)
 	}
+
 	failures := failurelog.New(n.log, "cannot export traces", "exporting traces works again")
 	n.traces = sdktrace.NewTracerProvider(sdktrace.WithBatcher(loggingExporter{exporter, failures}), sdktrace.WithResource(service))
 	return nil
@@ -95,8 +101,10 @@ func (n *node) flushTraces(ctx context.Context) {
 	if n.traces == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), traceFlushTimeout)
 	defer cancel()
+
 	if err := n.traces.Shutdown(ctx); err != nil {
 		n.log.Warn("could not export the last traces", zap.Error(err))
 	}
