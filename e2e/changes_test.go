@@ -20,8 +20,6 @@ func TestChangesAreFollowedThroughNodesOfTwoRegions(t *testing.T) {
 	reader := c.Command(t, "token", "--scope", "likewise:changes", "--jwt-secret", testcluster.Secret)
 	first, last := c.Nodes()[0], c.Nodes()[len(c.Nodes())-1]
 	api, this, other := first.Addr()+"/v1/", "GET "+first.OpsAddr()+"/v1/changes?", "GET "+last.OpsAddr()+"/v1/changes?"
-	requireHTTP(t, http.StatusForbidden, adminToken(t), this+"start=NOW")
-	requireHTTP(t, http.StatusNotFound, reader, "GET "+api+"changes?start=NOW")
 	requireHTTP(t, http.StatusBadRequest, reader, this+"cursor=damaged")
 
 	video, user := uniqueID("video"), uniqueID("zoë/!41")

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 )
@@ -21,7 +22,7 @@ import (
 // database starts a reaction at an unpredictable version, so the text renumbers the versions to start at 1.
 type conversation struct {
 	t       *testing.T
-	clients []client
+	clients []apiclient.Client
 	nodes   []*cluster.Node
 	calls   int // selects the client and the node of the next call
 
@@ -32,7 +33,7 @@ type conversation struct {
 	repliesWithCounts     int              // write responses whose counts included the write
 }
 
-func newConversation(t *testing.T, clients []client, nodes []*cluster.Node) *conversation {
+func newConversation(t *testing.T, clients []apiclient.Client, nodes []*cluster.Node) *conversation {
 	return &conversation{
 		t: t, clients: clients, nodes: nodes,
 		userToken: token(t, uniqueID("user")), adminToken: adminToken(t),
@@ -41,44 +42,44 @@ func newConversation(t *testing.T, clients []client, nodes []*cluster.Node) *con
 	}
 }
 
-func (c *conversation) set(reaction likewisev1.Reaction) request {
-	return newRequest(c.userToken, &likewisev1.SetReactionRequest{VideoId: c.video, Reaction: reaction})
+func (c *conversation) set(reaction likewisev1.Reaction) apiclient.Request {
+	return apiclient.NewRequest(c.userToken, &likewisev1.SetReactionRequest{VideoId: c.video, Reaction: reaction})
 }
 
-func (c *conversation) remove() request {
-	return newRequest(c.userToken, &likewisev1.DeleteReactionRequest{VideoId: c.video})
+func (c *conversation) remove() apiclient.Request {
+	return apiclient.NewRequest(c.userToken, &likewisev1.DeleteReactionRequest{VideoId: c.video})
 }
 
-func (c *conversation) vote(action string) request {
-	return newRequest(c.userToken, &likewisev1.CastVoteRequest{ContentId: c.video, Action: action})
+func (c *conversation) vote(action string) apiclient.Request {
+	return apiclient.NewRequest(c.userToken, &likewisev1.CastVoteRequest{ContentId: c.video, Action: action})
 }
 
-func (c *conversation) get() request {
-	return newRequest(c.userToken, &likewisev1.GetReactionRequest{VideoId: c.video})
+func (c *conversation) get() apiclient.Request {
+	return apiclient.NewRequest(c.userToken, &likewisev1.GetReactionRequest{VideoId: c.video})
 }
 
-func (c *conversation) counts() request {
-	return newRequest("", &likewisev1.GetCountsRequest{VideoId: c.video, ConsistencyToken: c.consistencyToken})
+func (c *conversation) counts() apiclient.Request {
+	return apiclient.NewRequest("", &likewisev1.GetCountsRequest{VideoId: c.video, ConsistencyToken: c.consistencyToken})
 }
 
 func (c *conversation) batch() []string {
 	return []string{c.video, c.otherVideo, "video-without-reactions", c.video}
 }
 
-func (c *conversation) batchGet() request {
-	return newRequest(c.userToken, &likewisev1.BatchGetReactionsRequest{VideoIds: c.batch()})
+func (c *conversation) batchGet() apiclient.Request {
+	return apiclient.NewRequest(c.userToken, &likewisev1.BatchGetReactionsRequest{VideoIds: c.batch()})
 }
 
-func (c *conversation) batchCounts() request {
-	return newRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: c.batch(), ConsistencyToken: c.consistencyToken})
+func (c *conversation) batchCounts() apiclient.Request {
+	return apiclient.NewRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: c.batch(), ConsistencyToken: c.consistencyToken})
 }
 
-func (c *conversation) setState(state likewisev1.VideoState) request {
-	return newRequest(c.adminToken, &likewisev1.SetVideoStateRequest{VideoId: c.video, State: state})
+func (c *conversation) setState(state likewisev1.VideoState) apiclient.Request {
+	return apiclient.NewRequest(c.adminToken, &likewisev1.SetVideoStateRequest{VideoId: c.video, State: state})
 }
 
 // ifVersion makes a write conditional through the field expected_version.
-func (c *conversation) ifVersion(version int64, req request) request {
+func (c *conversation) ifVersion(version int64, req apiclient.Request) apiclient.Request {
 	if version != 0 {
 		version += c.versionOffset[c.video]
 	}
@@ -86,14 +87,16 @@ func (c *conversation) ifVersion(version int64, req request) request {
 }
 
 // ifMatch makes a write conditional through the header If-Match.
-func (c *conversation) ifMatch(version int64, req request) request {
-	return req.withHeader("If-Match", etag(version+c.versionOffset[c.video]))
+func (c *conversation) ifMatch(version int64, req apiclient.Request) apiclient.Request {
+	return req.WithHeader("If-Match", etag(version+c.versionOffset[c.video]))
 }
 
-func withKey(key string, req request) request { return withField(req, "idempotency_key", key) }
+func withKey(key string, req apiclient.Request) apiclient.Request {
+	return withField(req, "idempotency_key", key)
+}
 
-func withField(req request, name protoreflect.Name, value any) request {
-	message := req.message.ProtoReflect()
+func withField(req apiclient.Request, name protoreflect.Name, value any) apiclient.Request {
+	message := req.Message.ProtoReflect()
 	message.Set(message.Descriptor().Fields().ByName(name), protoreflect.ValueOf(value))
 	return req
 }
@@ -101,15 +104,15 @@ func withField(req request, name protoreflect.Name, value any) request {
 func etag(version int64) string { return fmt.Sprintf(`"%d"`, version) }
 
 // expect sends a request and requires that the formatted reply equals want.
-func (c *conversation) expect(req request, want string) {
+func (c *conversation) expect(req apiclient.Request, want string) {
 	c.t.Helper()
 	got, err := c.send(req)
-	require.Equal(c.t, want, got, "request: %v, error: %v", req.message, err)
+	require.Equal(c.t, want, got, "request: %v, error: %v", req.Message, err)
 }
 
 // await repeats a count read until every node's formatted reply equals want. After a video's state changes, a node can
 // still serve the old reply from its count cache for a short time.
-func (c *conversation) await(req request, want string) {
+func (c *conversation) await(req apiclient.Request, want string) {
 	c.t.Helper()
 	wait.Until(c.t, "all nodes reply "+want, func() bool {
 		equal := true
@@ -122,17 +125,17 @@ func (c *conversation) await(req request, want string) {
 }
 
 // send returns the formatted reply or error. It also returns the error itself, for failure messages.
-func (c *conversation) send(req request) (string, error) {
+func (c *conversation) send(req apiclient.Request) (string, error) {
 	cl, node := c.clients[c.calls%len(c.clients)], c.nodes[c.calls%len(c.nodes)]
 	c.calls++
-	resp, err := cl.send(c.t.Context(), node, req)
+	resp, err := cl.Send(c.t.Context(), node, req)
 	if err != nil {
-		return c.formatError(err), fmt.Errorf("%s to %s: %w", cl.name, node.Name(), err)
+		return c.formatError(err), fmt.Errorf("%s to %s: %w", cl.Name, node.Name(), err)
 	}
-	if versioned, ok := resp.message.(interface{ GetVersion() int64 }); ok {
-		require.Equal(c.t, etag(versioned.GetVersion()), resp.header.Get("ETag"))
+	if versioned, ok := resp.Message.(interface{ GetVersion() int64 }); ok {
+		require.Equal(c.t, etag(versioned.GetVersion()), resp.Header.Get("ETag"))
 	}
-	switch m := resp.message.(type) {
+	switch m := resp.Message.(type) {
 	case writeResponse:
 		return c.formatWrite(req, m), nil
 	case *likewisev1.GetReactionResponse:
@@ -168,9 +171,9 @@ type writeResponse interface {
 
 // formatWrite formats the reply to a write. If the reply's counts may lack the write,
 // formatWrite reads the counts again with the write's consistency token.
-func (c *conversation) formatWrite(req request, m writeResponse) string {
+func (c *conversation) formatWrite(req apiclient.Request, m writeResponse) string {
 	video := c.video
-	if set, ok := req.message.(*likewisev1.SetReactionRequest); ok {
+	if set, ok := req.Message.(*likewisev1.SetReactionRequest); ok {
 		video = set.GetVideoId()
 	}
 	c.consistencyToken = m.GetConsistencyToken()
@@ -219,7 +222,7 @@ func formatBatch[T batchOutcome](c *conversation, outcomes []T, format func(T) s
 	for i, outcome := range outcomes {
 		require.Equal(c.t, c.batch()[i], outcome.GetVideoId())
 		if e := outcome.GetError(); e != nil {
-			parts = append(parts, c.formatError(newError(e.GetCode(), e.GetMessage(), e.GetDetails()...)))
+			parts = append(parts, c.formatError(apiclient.NewError(e.GetCode(), e.GetMessage(), e.GetDetails()...)))
 		} else {
 			parts = append(parts, format(outcome))
 		}

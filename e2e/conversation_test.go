@@ -6,17 +6,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/testcluster"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
 
-// R2, R3, R6 to R12: a fixed sequence of calls gets the same replies in every protocol.
+// R1 to R3, R6 to R12: a fixed sequence of calls gets the same replies in every protocol.
 func TestCallSequenceGivesSameResultsInEveryProtocol(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	forEachClient(t, allClients(t), func(t *testing.T, cl client) {
-		runConversation(t, c, []client{cl}, c.Nodes()[:1])
+	forEachClient(t, apiclient.All(t), func(t *testing.T, cl apiclient.Client) {
+		runConversation(t, c, []apiclient.Client{cl}, c.Nodes()[:1])
 	})
 }
 
@@ -24,12 +25,12 @@ func TestCallSequenceGivesSameResultsInEveryProtocol(t *testing.T) {
 func TestCallSequenceGivesSameResultsAcrossProtocolsAndRegions(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	runConversation(t, c, allClients(t), c.Nodes())
+	runConversation(t, c, apiclient.All(t), c.Nodes())
 }
 
 // runConversation sends a fixed sequence of calls and checks each reply. Each call uses the next client and the next
 // node. The order of the steps matters: each step starts from the reactions that the previous step left.
-func runConversation(t *testing.T, testCluster *testcluster.Cluster, clients []client, nodes []*cluster.Node) {
+func runConversation(t *testing.T, testCluster *testcluster.Cluster, clients []apiclient.Client, nodes []*cluster.Node) {
 	c := newConversation(t, clients, nodes)
 	c.setSwitchAndUndo()
 	c.writeConditionally()
@@ -58,7 +59,7 @@ func (c *conversation) setSwitchAndUndo() {
 	c.expect(c.remove(), "LIKE -> NONE v5, changed, 0:0")
 	c.expect(c.vote("dislike"), "NONE -> DISLIKE v6, changed, 0:1")
 	c.expect(c.set(likewisev1.Reaction_REACTION_UNSPECIFIED), "invalid_argument") // a missing reaction is not an undo
-	c.expect(newRequest("", c.set(like).message), "unauthenticated")
+	c.expect(apiclient.NewRequest("", c.set(like).Message), "unauthenticated")
 	c.expect(c.vote("none"), "DISLIKE -> NONE v7, changed, 0:0")
 }
 
@@ -74,22 +75,22 @@ func (c *conversation) writeConditionally() {
 
 	c.expect(c.ifMatch(11, c.set(dislike)), "LIKE -> DISLIKE v12, changed, 0:1")
 	c.expect(c.ifMatch(11, c.set(like)), "failed_precondition, current DISLIKE v12")
-	c.expect(c.set(like).withHeader("If-None-Match", "*"), "failed_precondition, current DISLIKE v12")
+	c.expect(c.set(like).WithHeader("If-None-Match", "*"), "failed_precondition, current DISLIKE v12")
 	c.expect(c.ifMatch(11, c.remove()), "failed_precondition, current DISLIKE v12")
 	c.expect(c.ifMatch(12, c.remove()), "DISLIKE -> NONE v13, changed, 0:0")
-	c.expect(c.vote("dislike").withHeader("If-None-Match", "*"), "NONE -> DISLIKE v14, changed, 0:1")
+	c.expect(c.vote("dislike").WithHeader("If-None-Match", "*"), "NONE -> DISLIKE v14, changed, 0:1")
 }
 
 func (c *conversation) repeatWithIdempotencyKey() {
 	const stored, reused = "DISLIKE -> LIKE v15, changed, ", "already_exists, key reused"
 	c.expect(withKey("first", c.set(like)), stored+"1:0")
 	c.expect(withKey("first", c.set(like)), stored+"1:0")
-	c.expect(c.set(like).withHeader("Idempotency-Key", "first"), stored+"1:0")
+	c.expect(c.set(like).WithHeader("Idempotency-Key", "first"), stored+"1:0")
 	c.expect(withKey("first", c.vote("like")), stored+"1:0")
 
 	c.expect(withKey("first", c.set(dislike)), reused)
 	c.expect(withKey("first", c.remove()), reused)
-	c.expect(c.vote("dislike").withHeader("Idempotency-Key", "first"), reused)
+	c.expect(c.vote("dislike").WithHeader("Idempotency-Key", "first"), reused)
 	c.expect(withKey("first", c.ifVersion(15, c.set(like))), reused)
 
 	// Earlier, the user sent a like with the idempotency key "first". Now the user undoes the like, and then resends
@@ -100,7 +101,7 @@ func (c *conversation) repeatWithIdempotencyKey() {
 	c.expect(c.get(), "NONE v16")
 
 	// An idempotency key applies to one video only.
-	other := newRequest(c.userToken, &likewisev1.SetReactionRequest{VideoId: c.otherVideo, Reaction: dislike})
+	other := apiclient.NewRequest(c.userToken, &likewisev1.SetReactionRequest{VideoId: c.otherVideo, Reaction: dislike})
 	c.expect(withKey("first", other), "NONE -> DISLIKE v1, changed, 0:1")
 
 	// A refused write does not use up its idempotency key.
@@ -116,7 +117,7 @@ func (c *conversation) readBatches() {
 func (c *conversation) disableVideo() {
 	const disabled = "failed_precondition, video DISABLED"
 	disable := c.setState(likewisev1.VideoState_DISABLED)
-	c.expect(newRequest(c.userToken, disable.message), "permission_denied")
+	c.expect(apiclient.NewRequest(c.userToken, disable.Message), "permission_denied")
 	c.expect(disable, "ACTIVE -> DISABLED, changed, generation 1")
 	c.expect(disable, "DISABLED -> DISABLED, unchanged, generation 1")
 	c.expect(c.set(dislike), disabled)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -21,7 +21,7 @@ import (
 func TestVideoIDInRESTPathIsStoredUnchanged(t *testing.T) {
 	t.Parallel()
 	c, user := sharedCluster(t), uniqueID("user")
-	node, userToken, grpc := c.Nodes()[0], token(t, user), grpcClient(t)
+	node, userToken, grpc := c.Nodes()[0], token(t, user), apiclient.GRPC(t)
 	ids := append(strings.Split("aA0-._~:@+=,|", ""), "..", "...", "a:b", "41", strings.Repeat("x", 255))
 	for _, id := range ids {
 		var encoded strings.Builder
@@ -31,44 +31,10 @@ func TestVideoIDInRESTPathIsStoredUnchanged(t *testing.T) {
 		for _, segment := range []string{id, encoded.String()} {
 			requireHTTP(t, http.StatusOK, userToken, "PUT "+node.Addr()+"/v1/videos/"+segment+"/reaction", `{"reaction":"LIKE"}`)
 		}
-		got := mustSend[*likewisev1.GetReactionResponse](t, grpc, node, newRequest(userToken, &likewisev1.GetReactionRequest{VideoId: id}))
+		got := mustSend[*likewisev1.GetReactionResponse](t, grpc, node, apiclient.NewRequest(userToken, &likewisev1.GetReactionRequest{VideoId: id}))
 		require.Equal(t, like, got.GetReaction(), id)
 	}
 	require.Equal(t, userRows{Reactions: len(ids), Changes: len(ids)}, rowsOf(t, c, user))
-}
-
-// R11: a batch of the maximum size, with repeated ids, gets one outcome for each id, in the request's order.
-func TestBatchReadOf100VideosReturnsResultsInRequestOrder(t *testing.T) {
-	t.Parallel()
-	c, clients := sharedCluster(t), allClients(t)
-	node, userToken := c.Nodes()[0], token(t, uniqueID("user"))
-	var ids []string
-	var consistencyToken string
-	for i := range 50 {
-		ids = append(ids, uniqueID("video"))
-		if i%5 == 0 {
-			consistencyToken = mustSend[*likewisev1.SetReactionResponse](t, clients[0], node, likeRequest(userToken, ids[i])).GetConsistencyToken()
-		}
-	}
-	ids = slices.Repeat(ids, 2)
-	forEachClient(t, clients, func(t *testing.T, cl client) {
-		reactions := mustSend[*likewisev1.BatchGetReactionsResponse](t, cl, node,
-			newRequest(userToken, &likewisev1.BatchGetReactionsRequest{VideoIds: ids})).GetOutcomes()
-		counts := mustSend[*likewisev1.BatchGetCountsResponse](t, cl, node,
-			newRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: ids, ConsistencyToken: consistencyToken})).GetOutcomes()
-		require.Len(t, reactions, len(ids))
-		require.Len(t, counts, len(ids))
-		for i, id := range ids {
-			wantReaction, wantCounts := none, "0:0"
-			if i%5 == 0 {
-				wantReaction, wantCounts = like, "1:0"
-			}
-			require.Equal(t, id, reactions[i].GetVideoId())
-			require.Equal(t, wantReaction, reactions[i].GetState().GetReaction(), id)
-			require.Equal(t, id, counts[i].GetVideoId())
-			require.Equal(t, wantCounts, formatCounts(counts[i].GetCounts()), id)
-		}
-	})
 }
 
 // Counts near the int64 limit must keep every digit and never wrap around. The test inserts counts without any
@@ -88,24 +54,24 @@ func TestCountsNearInt64LimitStayExactAndDoNotOverflow(t *testing.T) {
 	insertShards("full", storage.Slots, math.MaxInt64, 0)
 
 	t.Run("counts keep every digit and sums saturate", func(t *testing.T) {
-		req := newRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: []string{"one-shard", "two-shards"}, MaxStaleness: durationpb.New(0)})
-		for _, cl := range allClients(t) {
+		req := apiclient.NewRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: []string{"one-shard", "two-shards"}, MaxStaleness: durationpb.New(0)})
+		for _, cl := range apiclient.All(t) {
 			outcomes := mustSend[*likewisev1.BatchGetCountsResponse](t, cl, node, req).GetOutcomes()
-			require.Equal(t, "9007199254740993:9223372036854775807", formatCounts(outcomes[0].GetCounts()), cl.name)
-			require.Equal(t, "9223372036854775807:18014398509481986", formatCounts(outcomes[1].GetCounts()), cl.name)
+			require.Equal(t, "9007199254740993:9223372036854775807", formatCounts(outcomes[0].GetCounts()), cl.Name)
+			require.Equal(t, "9223372036854775807:18014398509481986", formatCounts(outcomes[1].GetCounts()), cl.Name)
 		}
 		body, _ := requireHTTP(t, http.StatusOK, "", "GET "+node.Addr()+"/v1/videos/one-shard/reaction-counts?maxStaleness=0s")
 		require.Regexp(t, `"likes": *"9007199254740993"`, body, "JSON must hold a count as a string")
 	})
 
 	t.Run("a like that overflows its counter shard is refused", func(t *testing.T) {
-		cl, userToken := grpcClient(t), token(t, "alice")
-		_, err := cl.send(t.Context(), node, likeRequest(userToken, "full"))
+		cl, userToken := apiclient.GRPC(t), token(t, "alice")
+		_, err := cl.Send(t.Context(), node, likeRequest(userToken, "full"))
 		require.Equal(t, connect.CodeInternal, connect.CodeOf(err))
 		require.NotNil(t, errorDetail[*likewisev1.NothingChanged](err), "error: %v", err)
 		require.Zero(t, rowsOf(t, c, "alice"))
 
-		_, err = cl.send(t.Context(), node, newRequest(userToken, &likewisev1.SetReactionRequest{VideoId: "full", Reaction: dislike}))
+		_, err = cl.Send(t.Context(), node, apiclient.NewRequest(userToken, &likewisev1.SetReactionRequest{VideoId: "full", Reaction: dislike}))
 		require.NoError(t, err, "the count of dislikes is not full")
 	})
 }

@@ -1,16 +1,23 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/wan"
 	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/testcluster"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
@@ -68,4 +75,58 @@ func rowsOf(t *testing.T, c *testcluster.Cluster, user string) (rows userRows) {
 		(SELECT count(*) FROM idempotency WHERE user_id = $1)`, user).Scan(&rows.Reactions, &rows.Changes, &rows.IdempotencyKeys)
 	require.NoError(t, err)
 	return rows
+}
+
+// forEachClient runs a parallel subtest for each client.
+func forEachClient(t *testing.T, clients []apiclient.Client, test func(*testing.T, apiclient.Client)) {
+	for _, cl := range clients {
+		t.Run(cl.Name, func(t *testing.T) {
+			t.Parallel()
+			test(t, cl)
+		})
+	}
+}
+
+// mustSend sends a request that must succeed, and returns the response message.
+func mustSend[T proto.Message](t *testing.T, cl apiclient.Client, n *cluster.Node, req apiclient.Request) T {
+	t.Helper()
+	resp, err := cl.Send(t.Context(), n, req)
+	require.NoError(t, err, cl.Name)
+	message, ok := resp.Message.(T)
+	require.True(t, ok, "the response is a %T", resp.Message)
+	return message
+}
+
+// errorDetail returns the first detail of type T in a node's error, or nil.
+func errorDetail[T proto.Message](err error) (detail T) {
+	if connectErr, ok := errors.AsType[*connect.Error](err); ok {
+		for _, d := range connectErr.Details() {
+			value, _ := d.Value() // a malformed detail counts as missing
+			if typed, ok := value.(T); ok {
+				return typed
+			}
+		}
+	}
+	return detail
+}
+
+// requireHTTP sends a hand-written request, requires the HTTP status, and returns the response's body and header.
+// The target has the form "PUT 127.0.0.1:8080/v1/videos/cat/reaction". The JSON body is optional.
+func requireHTTP(t *testing.T, status int, token, target string, body ...string) (string, http.Header) {
+	t.Helper()
+	method, address, _ := strings.Cut(target, " ")
+	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+address, strings.NewReader(strings.Join(body, "")))
+	require.NoError(t, err)
+	req.Header = apiclient.NewRequest(token, nil).WithHeader("Content-Type", "application/json").Header
+	resp, err := apiclient.HTTP1(t).Do(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	reply, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Equal(t, status, resp.StatusCode, "%s: %s", target, reply)
+	return string(reply), resp.Header
+}
+
+func likeRequest(token, video string) apiclient.Request {
+	return apiclient.NewRequest(token, &likewisev1.SetReactionRequest{VideoId: video, Reaction: like})
 }

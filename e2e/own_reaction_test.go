@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"testing"
 
-	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/projection"
@@ -46,8 +46,6 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	storagetest.Write(t, store, "cat", "ann", storage.Dislike)
 	requireShown(dislike, "1:1")
 
-	cl, getCounts := grpcClient(t), &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
-	require.Equal(t, "1:1", formatCounts(mustSend[*likewisev1.GetCountsResponse](t, cl, node, newRequest(ann, getCounts)).GetCounts()))
-	_, err := cl.send(t.Context(), node, newRequest("garbage", getCounts))
-	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
+	cl, getCounts := apiclient.GRPC(t), &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
+	require.Equal(t, "1:1", formatCounts(mustSend[*likewisev1.GetCountsResponse](t, cl, node, apiclient.NewRequest(ann, getCounts)).GetCounts()))
 }

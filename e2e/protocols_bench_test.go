@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/testcluster"
 	likewisev1 "likewise/proto/likewise/v1"
 )
@@ -33,15 +34,15 @@ func BenchmarkProtocols(b *testing.B) {
 		}},
 	}
 	for _, call := range calls {
-		for _, cl := range allClients(b) {
-			if call.name != "HealthCheck" || cl.name != "REST" { // the gRPC health check has no REST path
-				b.Run(call.name+"/"+cl.name, func(b *testing.B) { measureNodeCPU(b, c, cl, call.messages) })
+		for _, cl := range apiclient.All(b) {
+			if call.name != "HealthCheck" || cl.Name != "REST" { // the gRPC health check has no REST path
+				b.Run(call.name+"/"+cl.Name, func(b *testing.B) { measureNodeCPU(b, c, cl, call.messages) })
 			}
 		}
 	}
 }
 
-func measureNodeCPU(b *testing.B, c *testcluster.Cluster, cl client, messages []proto.Message) {
+func measureNodeCPU(b *testing.B, c *testcluster.Cluster, cl apiclient.Client, messages []proto.Message) {
 	node, tokens := c.Nodes()[0], make([]string, benchmarkCallers)
 	for i := range tokens {
 		tokens[i] = token(b, fmt.Sprint("user-", i))
@@ -50,7 +51,7 @@ func measureNodeCPU(b *testing.B, c *testcluster.Cluster, cl client, messages []
 		var callers errgroup.Group
 		for _, token := range tokens {
 			callers.Go(func() error {
-				_, err := cl.send(b.Context(), node, newRequest(token, message))
+				_, err := cl.Send(b.Context(), node, apiclient.NewRequest(token, message))
 				return err
 			})
 		}

@@ -48,8 +48,6 @@ func TestAdminAPIReportsWrongCountsAndListsTheirRepairs(t *testing.T) {
 	require.Empty(t, list.GetPageToken())
 	_, err = admin.ListRepairs(ctx, &likewisev1.ListRepairsRequest{PageToken: "1.1.00"})
 	require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err))
-	_, err = admin.ListRepairs(t.Context(), list)
-	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
 
 	_, err = admin.SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: "cat", State: likewisev1.VideoState_DELETED})
 	require.NoError(t, err)

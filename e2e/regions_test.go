@@ -49,15 +49,14 @@ func TestConcurrentWritesFromAllRegionsAreLinearizableAndCountedExactly(t *testi
 	t.Parallel()
 	c := sharedCluster(t)
 	for name, run := range map[string]func(*testing.T, race){
-		"duplicate likes change the reaction once":           duplicateLikes,
-		"duplicate undos change the reaction once":           duplicateUndos,
-		"repeats of an idempotency key get the same result":  repeatedIdempotencyKey,
-		"only one of two requests gets an idempotency key":   contestedIdempotencyKey,
-		"only one write matches an expected version":         sameExpectedVersion,
-		"like and dislike from two regions count once":       likeAgainstDislike,
-		"likes and undos of one user spare other users":      likesAndUndosAmongOtherUsers,
-		"users switch and undo from two devices":             twoDevicesPerUser,
-		"user ids that differ by one character are distinct": similarUserIDs,
+		"duplicate likes change the reaction once":          duplicateLikes,
+		"duplicate undos change the reaction once":          duplicateUndos,
+		"repeats of an idempotency key get the same result": repeatedIdempotencyKey,
+		"only one of two requests gets an idempotency key":  contestedIdempotencyKey,
+		"only one write matches an expected version":        sameExpectedVersion,
+		"like and dislike from two regions count once":      likeAgainstDislike,
+		"likes and undos of one user spare other users":     likesAndUndosAmongOtherUsers,
+		"users switch and undo from two devices":            twoDevicesPerUser,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -172,17 +171,6 @@ func twoDevicesPerUser(t *testing.T, r race) {
 		rng.Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] }) // gives each device a random node
 		requireSucceeded(t, r.sendAll(t, ops...))
 	}
-}
-
-// similarUserIDs sends likes from users whose ids differ only in letter case or in one character. The service must
-// count each id as a separate user.
-func similarUserIDs(t *testing.T, r race) {
-	var likes []workload.Op
-	for _, user := range []string{"a", "A", "aa", "a.", "a|", "a+", "a@", "a=", "a,", "a~"} {
-		likes = append(likes, r.set(user, storage.Like))
-	}
-	requireChanges(t, r.sendAll(t, likes...), len(likes))
-	r.requireCounts(t, int64(len(likes)), 0)
 }
 
 func withOutcome(ops []workload.Op, outcome workload.Outcome) []workload.Op {

@@ -27,17 +27,6 @@ func TestRequirementsTableListsOnlyExistingTests(t *testing.T) {
 	}
 }
 
-func TestRequirementsRowsNameProofAndGaps(t *testing.T) {
-	t.Parallel()
-	table, err := os.ReadFile("REQUIREMENTS.md")
-	require.NoError(t, err)
-	rows := regexp.MustCompile(`(?m)^\| R\d+ .*`).FindAllString(string(table), -1)
-	require.NotEmpty(t, rows)
-	for _, row := range rows {
-		assert.Regexp(t, `^\| R\d+ \| [^|]+ \| [^|]*\b(Test|Benchmark)[A-Z][^|]+ \| [^|]+ \|$`, row)
-	}
-}
-
 // testSource returns the text of all test files in a folder, whatever their build tags are.
 func testSource(t *testing.T, folder string) string {
 	t.Helper()

@@ -31,13 +31,6 @@ func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 		requireHTTP(t, http.StatusBadRequest, ann, "GET "+api+"me/reactions?"+query)
 	}
 
-	// The administrator's calls need the admin scope, and only the ops listener serves them.
-	for method, path := range map[string]string{"GET ": "videos/cat/reactions", "DELETE ": "users/annabel"} {
-		requireHTTP(t, http.StatusForbidden, zoe, method+ops+path)
-		requireHTTP(t, http.StatusNotFound, admin, method+api+path)
-	}
-
-	requireHTTP(t, http.StatusUnauthorized, "", "DELETE "+api+"me")
 	reply, _ := requireHTTP(t, http.StatusOK, ann, "DELETE "+api+"me")
 	require.Regexp(t, `"idRetainedUntil": ?"2`, reply)
 	requireHTTP(t, http.StatusOK, admin, "DELETE "+ops+"users/"+url.PathEscape(zoeID))

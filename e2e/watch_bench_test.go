@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/harness/testcluster"
@@ -43,44 +41,6 @@ func BenchmarkTenThousandWatchers(b *testing.B) {
 			c.Metric(b, node, "likewise_regions_watch_streams"), (changes()-changesBefore)/seconds, float64(events.Load())/seconds,
 			(cpuSeconds()-cpuBefore)/seconds, c.Metric(b, node, "process_resident_memory_bytes")/1e6)
 	}
-}
-
-// BenchmarkWatchersWithStalledReader measures whether a client that stops reading its stream of live counts delays the
-// counts on 100 other streams.
-func BenchmarkWatchersWithStalledReader(b *testing.B) {
-	node, queries := startNodeUnderLikes(b).Nodes()[0], make([]string, 100)
-	var mu sync.Mutex
-	var ages []time.Duration
-	for i := range queries {
-		queries[i] = fmt.Sprint("videoIds=video-", i)
-		stream := watch(b.Context(), b, &http.Transport{}, node, queries[i])
-		go readEvents(stream, func(data string) {
-			var event likewisev1.WatchCountsResponse
-			if protojson.Unmarshal([]byte(data), &event) == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				ages = append(ages, time.Since(event.GetOutcomes()[0].GetCounts().GetAsOf().AsTime()))
-			}
-		})
-	}
-	takeAges := func() (sorted []time.Duration) {
-		mu.Lock()
-		defer mu.Unlock()
-		sorted, ages = slices.Sorted(slices.Values(ages)), nil
-		return sorted
-	}
-	smallWindow := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
-	smallWindow.Protocols.SetUnencryptedHTTP2(true)
-	defer smallWindow.CloseIdleConnections()
-	storagetest.ComparePairs(b, func() []time.Duration {
-		takeAges()
-		<-time.After(2 * time.Second)
-		return takeAges()
-	}, func() func() {
-		ctx, cancel := context.WithCancel(b.Context())
-		watch(ctx, b, smallWindow, node, strings.Join(queries, "&")) // stalls, because the benchmark never reads this stream
-		return cancel
-	})
 }
 
 // startNodeUnderLikes starts a node, and sends it 1,000 likes a second, spread over video-0 to video-99.

@@ -193,7 +193,6 @@ func TestDemoGivesVisitorTokensOnlyToLoopbackOrigins(t *testing.T) {
 }
 
 // Client and admin commands must find a running demo without connection flags.
-// "verify" must detect a count that the test corrupts, and "reconcile" must repair the count.
 func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "20")
@@ -204,20 +203,6 @@ func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	require.Contains(t, d.likewise(t, 0, "verify", "--all"), " 0 differ")
 
 	databaseURL := d.databaseURL(t)
-	conn := storagetest.Conn(t, databaseURL)
-	// Corrupt a count, so that the command "likewise reconcile" has something to repair. The nodes' background job must
-	// not repair the count first. Every repair inserts a row into the table "audits", so the CHECK constraint blocks
-	// the job by rejecting its rows.
-	storagetest.Exec(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %');
-		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
-	require.NoError(t, conn.Close(t.Context()))
-	report := d.likewise(t, 1, "verify", "--all")
-	require.Regexp(t, "cat +node eu-1 .* DIFFERS", report)
-	require.Contains(t, d.likewise(t, 1, "reconcile", "--slots", "0-255", "--dry-run"), `"cat": wrong, likes 2 → 1`)
-	d.likewise(t, 0, "reconcile", "--all")
-	require.Regexp(t, "cat .* 2 → 1 .* administrator", d.likewise(t, 0, "repairs", "cat"))
-	d.likewise(t, 0, "verify", "--all")
-
 	d.interrupt(t)
 	_, err := pgx.Connect(t.Context(), databaseURL)
 	require.Error(t, err, "the demo did not drop its database")

@@ -62,7 +62,7 @@ func TestPgBouncerDoesNotLetFrozenNodeKeepDatabaseLocks(t *testing.T) {
 // R47: behind PgBouncer, a node sets its timeouts and synchronous_commit in each transaction. This test shows that
 // these settings are needed: it runs nodes that skip them. Commits must then be asynchronous, and a frozen node must
 // keep its locks and block another node's write.
-func TestNegativePgBouncerNeedsPerTransactionSettings(t *testing.T) {
+func TestWithoutPerTransactionSettingsPgBouncerIsUnsafe(t *testing.T) {
 	t.Parallel()
 	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
 	cfg := cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=local-settings"}}

@@ -13,12 +13,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
 
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -128,33 +128,36 @@ func (a *attemptCounter) GetRequestMetadata(context.Context, ...string) (map[str
 	return map[string]string{}, nil
 }
 
+// failIfRetried is a gRPC interceptor that turns a successful retry into errRetried.
+func failIfRetried(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+	ctx, cancel := context.WithTimeout(ctx, wait.Timeout)
+	defer cancel()
+
+	var attempts attemptCounter
+	err := invoke(ctx, method, req, reply, conn, grpc.PerRPCCredentials(&attempts))
+	if err == nil && attempts.Load() != 1 {
+		return errRetried
+	}
+	return err
+}
+
 func (p *reverseProxy) grpc(t *testing.T) caller {
 	t.Helper()
 	security := insecure.NewCredentials()
 	if p.tls != nil {
 		security = credentials.NewTLS(p.tls)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+p.addr, grpc.WithTransportCredentials(security), grpc.WithDisableRetry(), grpc.WithNoProxy())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, conn.Close()) })
+	client := apiclient.GRPC(t, grpc.WithTransportCredentials(security), grpc.WithDisableRetry(), grpc.WithUnaryInterceptor(failIfRetried))
+
 	return func(ctx context.Context, token, video string, n int) error {
-		call := [callKinds]struct {
-			method    string
-			req, resp any
-		}{
-			{"SetReaction", &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE}, &likewisev1.SetReactionResponse{}},
-			{"GetReaction", &likewisev1.GetReactionRequest{VideoId: video}, &likewisev1.GetReactionResponse{}},
-			{"SetReaction", &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_DISLIKE}, &likewisev1.SetReactionResponse{}},
-			{"GetCounts", &likewisev1.GetCountsRequest{VideoId: video}, &likewisev1.GetCountsResponse{}},
-			{"DeleteReaction", &likewisev1.DeleteReactionRequest{VideoId: video}, &likewisev1.DeleteReactionResponse{}},
+		message := [callKinds]proto.Message{
+			&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE},
+			&likewisev1.GetReactionRequest{VideoId: video},
+			&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_DISLIKE},
+			&likewisev1.GetCountsRequest{VideoId: video},
+			&likewisev1.DeleteReactionRequest{VideoId: video},
 		}[n%callKinds]
-		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token), wait.Timeout)
-		defer cancel()
-		var attempts attemptCounter
-		err := conn.Invoke(ctx, "/"+likewisev1connect.ReactionServiceName+"/"+call.method, call.req, call.resp, grpc.PerRPCCredentials(&attempts))
-		if err == nil && attempts.Load() != 1 {
-			return errRetried
-		}
+		_, err := client.Send(ctx, apiclient.At(p.addr), apiclient.NewRequest(token, message))
 		return err
 	}
 }

@@ -102,7 +102,7 @@ func TestWebClientRenewsVisitorToken(t *testing.T) {
 
 // R61: schedules.mjs tests the web client against a fake server. The script must report a failure if that server
 // ignores idempotency keys, or returns counts with a wrong as-of time.
-func TestNegativeWebClientTestDetectsBrokenServer(t *testing.T) {
+func TestWebClientTestDetectsBrokenServer(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
 	require.Contains(t, run(t, "node", "schedules.mjs", "false-as-of"), "the user is not counted exactly once")

@@ -5,25 +5,16 @@ package faults
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/verify"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -89,13 +80,16 @@ type writers struct {
 func (f *fixture) newWriters(t *testing.T, video storage.VideoID, slot routing.Slot) *writers {
 	t.Helper()
 	w := &writers{fixture: f, t: t, video: video, slot: slot, likes: map[string]func(context.Context) (*likewisev1.SetReactionResponse, error){}}
-	clients := protocolClients(t, f.target.Addr())
+	clients := apiclient.All(t)
 	keys := keysInSlot(video, slot, len(clients))
-	for protocol, set := range clients {
-		token, err := testcluster.Token(string(keys[len(w.likes)].User))
+	for i, client := range clients {
+		token, err := testcluster.Token(string(keys[i].User))
 		require.NoError(t, err)
-		w.likes[protocol] = func(ctx context.Context) (*likewisev1.SetReactionResponse, error) {
-			return set(ctx, token, &likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE, IdempotencyKey: "once"})
+		like := &likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE, IdempotencyKey: "once"}
+		w.likes[client.Name] = func(ctx context.Context) (*likewisev1.SetReactionResponse, error) {
+			resp, err := client.Send(ctx, f.target, apiclient.NewRequest(token, like))
+			reply, _ := resp.Message.(*likewisev1.SetReactionResponse)
+			return reply, err
 		}
 	}
 	return w
@@ -156,65 +150,4 @@ func (w *writers) requireRetryAppliesOnce() {
 	}
 	w.requireStored(1)
 	w.RequireCounts(w.t, w.video, int64(len(w.likes)), 0)
-}
-
-// setFunc calls SetReaction in one protocol.
-type setFunc func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error)
-
-func protocolClients(t *testing.T, addr string) map[string]setFunc {
-	t.Helper()
-	var onlyHTTP2 http.Protocols
-	onlyHTTP2.SetUnencryptedHTTP2(true)
-	http1, http2 := &http.Client{Transport: &http.Transport{}}, &http.Client{Transport: &http.Transport{Protocols: &onlyHTTP2}}
-	t.Cleanup(http1.CloseIdleConnections)
-	t.Cleanup(http2.CloseIdleConnections)
-	connectSet := func(client *http.Client, options ...connect.ClientOption) setFunc {
-		service := likewisev1connect.NewReactionServiceClient(client, "http://"+addr, options...)
-		return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
-			return service.SetReaction(verify.WithToken(ctx, token), req)
-		}
-	}
-	return map[string]setFunc{
-		"Connect JSON":        connectSet(http1, connect.WithProtoJSON()),
-		"Connect binary":      connectSet(http1),
-		"Connect over HTTP/2": connectSet(http2),
-		"gRPC-Web":            connectSet(http1, connect.WithGRPCWeb()),
-		"gRPC by connect-go":  connectSet(http2, connect.WithGRPC()),
-		"gRPC by grpc-go":     grpcSet(t, addr),
-		"REST":                restSet(http1, addr),
-	}
-}
-
-func grpcSet(t *testing.T, addr string) setFunc {
-	t.Helper()
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, conn.Close()) })
-	return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
-		resp := &likewisev1.SetReactionResponse{}
-		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
-		return resp, conn.Invoke(ctx, likewisev1connect.ReactionServiceSetReactionProcedure, req, resp)
-	}
-}
-
-func restSet(client *http.Client, addr string) setFunc {
-	return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
-		body := fmt.Sprintf(`{"reaction": %q, "idempotencyKey": %q}`, req.GetReaction(), req.GetIdempotencyKey())
-		put, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+addr+"/v1/videos/"+req.GetVideoId()+"/reaction", strings.NewReader(body))
-		if err != nil {
-			return nil, err
-		}
-		put.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
-		httpResp, err := client.Do(put)
-		if err != nil {
-			return nil, err
-		}
-		defer httpResp.Body.Close()
-		text, err := io.ReadAll(httpResp.Body)
-		if err != nil {
-			return nil, err
-		}
-		resp := &likewisev1.SetReactionResponse{}
-		return resp, protojson.Unmarshal(text, resp) // fails on the body of an error response
-	}
 }

@@ -15,5 +15,5 @@
 // must report a violation, and with the guard no checker may report one. With -v, each control logs
 // which checker detected the bug after how many operations.
 //
-//	go test -tags faults,unguarded -run Negative -v ./e2e/faults
+//	go test -tags faults,unguarded -run TestWithout -v ./e2e/faults
 package faults

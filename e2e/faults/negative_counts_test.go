@@ -23,7 +23,7 @@ import (
 // turned off, the node uses the time of the standby's last replayed commit as the as-of. That time is later than the
 // first like, so a checker must report the first like as missing. With the safeguard on, the checkers must find no
 // violation.
-func TestNegativeStandbyAsOfIsWrongWithoutHeartbeat(t *testing.T) {
+func TestWithoutHeartbeatStandbyAsOfIsWrong(t *testing.T) {
 	t.Parallel()
 	for name, schedule := range map[string]func(*standbyReader, *countLoad){
 		"standby replays during a read":    (*standbyReader).readDuringReplay,
@@ -140,7 +140,7 @@ func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
 // A test cannot force a late value to arrive after a newer value in a node's cache. So this test turns the safeguard
 // off, and repeats rounds of likes and reads until a count lacks a like. It then runs at least as many operations with
 // the safeguard on, and expects no violation.
-func TestNegativeCacheLosesLikesWithoutRevisionCheck(t *testing.T) {
+func TestWithoutRevisionCheckCacheLosesLikes(t *testing.T) {
 	t.Parallel()
 	var off, on result
 	t.Run("off", func(t *testing.T) {

@@ -53,7 +53,7 @@ func requireViolation(t *testing.T, r result, rule check.Rule) {
 // A guard is a safeguard in the node, such as a lock, that a special build can turn off. Each case forces an order of
 // events in which a write goes wrong without one particular guard. A checker must report a violation when that guard
 // is off, and none when the guard is on.
-func TestNegativeDisablingAWriteGuardCausesAViolation(t *testing.T) {
+func TestWithoutGuards(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
 	for _, tt := range []struct {

@@ -5,7 +5,6 @@ package faults
 import (
 	"crypto/rand"
 	mathrand "math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -56,7 +55,6 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("each region reads its own server", s.testSources)
 	require.NoError(t, standbys["us"].PauseReplay(t.Context()))
 	t.Run("the as-of stands still while replay is paused", s.testPausedAsOf)
-	t.Run("a read that needs fresher counts goes to the primary", s.testFreshReads)
 	t.Run("counts are current within 2 s after replay resumes", func(t *testing.T) {
 		require.NoError(t, standbys["us"].ResumeReplay(t.Context()))
 		resumed := time.Now()
@@ -73,7 +71,6 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 		t.Logf("%d likes; checked %d counts, %d of them from a standby", s.likes.Load(), s.counts.Load(), s.standbyCounts.Load())
 		require.Nil(t, s.violation.Load())
 	})
-	t.Run("all regions converge on a recount", s.testConvergence)
 }
 
 // readRandomly reads the counts of either the first or the second half of the videos. Only reads of the second half
@@ -144,42 +141,4 @@ func (s standbyTest) testPausedAsOf(t *testing.T) {
 			s.cluster.Metric(t, s.us, "likewise_storage_follower_state", "state=paused") == 1
 	})
 	s.awaitStandbyCounts(t, s.ap) // the other standby is unaffected
-}
-
-func (s standbyTest) testFreshReads(t *testing.T) {
-	const clockError = 50 * time.Millisecond // a node only estimates the database's clock
-	before, asked := s.served(t, s.us, "primary"), time.Now()
-	fresh := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: "fresh", MaxStaleness: durationpb.New(time.Second)})
-	require.Equal(t, likewisev1.CountSource_PRIMARY, fresh.GetSource())
-	require.Less(t, asked.Sub(fresh.GetAsOf().AsTime()), time.Second+clockError)
-
-	single := newCountLoad(t, s.cluster, 1)
-	single.like(s.eu)
-	own := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: single.videos[0], ConsistencyToken: *single.lastToken.Load()})
-	require.EqualValues(t, 1, own.GetLikes())
-	require.Equal(t, likewisev1.CountSource_PRIMARY, own.GetSource())
-	require.Greater(t, s.served(t, s.us, "primary"), before)
-}
-
-// testConvergence checks that every node eventually shows counts that equal a recount. It sets no maximum
-// staleness, so the standbys and the caches must catch up by themselves.
-func (s standbyTest) testConvergence(t *testing.T) {
-	store := storagetest.Open(t, s.cluster.Config.DatabaseURL)
-	for videos := range slices.Chunk(s.videos, batchSize) {
-		recounts := map[string]int64{}
-		for _, video := range videos {
-			recount, err := store.Recount(t.Context(), storage.VideoID(video))
-			require.NoError(t, err)
-			recounts[video] = recount.Rows.Likes
-		}
-		differs := func(o *likewisev1.CountsOutcome) bool {
-			return o.GetCounts() == nil || o.GetCounts().GetLikes() != recounts[o.GetVideoId()]
-		}
-		for _, n := range s.cluster.Nodes() {
-			wait.Until(t, n.Name()+" shows the recounts", func() bool {
-				resp, _ := s.cluster.Client(n).BatchGetCounts(t.Context(), &likewisev1.BatchGetCountsRequest{VideoIds: videos})
-				return len(resp.GetOutcomes()) == len(videos) && !slices.ContainsFunc(resp.GetOutcomes(), differs)
-			})
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package e2e
+package apiclient
 
 import (
 	"bytes"
@@ -11,60 +11,64 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"likewise/deploy/local/cluster"
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
-// restClient calls the REST paths that the google.api.http annotations of the proto files define.
-func restClient(t testing.TB) client {
-	httpClient := http1Client(t)
-	return client{"REST", func(ctx context.Context, n *cluster.Node, req request) (response, error) {
+// REST calls the REST paths that the google.api.http annotations of the proto files define.
+func REST(t testing.TB) Client {
+	httpClient := HTTP1(t)
+	return Client{"REST", func(ctx context.Context, n Node, req Request) (Response, error) {
 		httpReq, err := encodeREST(ctx, n, req)
 		if err != nil {
-			return response{}, err
+			return Response{}, err
 		}
+
 		httpResp, err := httpClient.Do(httpReq)
 		if err != nil {
-			return response{}, err
+			return Response{}, err
 		}
 		return decodeREST(httpResp, req.newOutput())
 	}}
 }
 
 // encodeREST puts each field of the request into the path, the body or the query, as the method's annotation defines.
-func encodeREST(ctx context.Context, n *cluster.Node, req request) (*http.Request, error) {
+func encodeREST(ctx context.Context, n Node, req Request) (*http.Request, error) {
 	rule, _ := proto.GetExtension(req.method().Options(), annotations.E_Http).(*annotations.HttpRule)
 	method, path := restRoute(rule)
 	fields := map[string]json.RawMessage{}
-	if err := json.Unmarshal([]byte(protojson.Format(req.message)), &fields); err != nil {
+	if err := json.Unmarshal([]byte(protojson.Format(req.Message)), &fields); err != nil {
 		return nil, err
 	}
-	message := req.message.ProtoReflect()
+
+	message := req.Message.ProtoReflect()
 	if field := message.Descriptor().Fields().ByName("video_id"); strings.Contains(path, "{video_id}") {
 		path = strings.Replace(path, "{video_id}", url.PathEscape(message.Get(field).String()), 1)
 		delete(fields, field.JSONName())
 	}
+
 	var body []byte
 	if rule.GetBody() == "*" {
 		body, _ = json.Marshal(fields) // cannot fail: the fields were parsed from JSON
-		req = req.withHeader("Content-Type", "application/json")
+		req = req.WithHeader("Content-Type", "application/json")
 	} else if len(fields) > 0 {
 		query := url.Values{}
 		for name, value := range fields {
 			query.Set(name, strings.Trim(string(value), `"`))
 		}
+
 		path += "?" + query.Encode()
 	}
+
 	httpReq, err := http.NewRequestWithContext(ctx, method, "http://"+req.addr(n)+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	httpReq.Header = req.header
+
+	httpReq.Header = req.Header
 	return httpReq, nil
 }
 
@@ -82,20 +86,22 @@ func restRoute(rule *annotations.HttpRule) (method, path string) {
 }
 
 // decodeREST parses a successful response into output. Any other response must be a problem document.
-func decodeREST(resp *http.Response, output proto.Message) (response, error) {
+func decodeREST(resp *http.Response, output proto.Message) (Response, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return response{}, err
+		return Response{}, err
 	}
+
 	if resp.StatusCode == http.StatusOK {
-		return response{output, resp.Header}, protojson.Unmarshal(body, output)
+		return Response{output, resp.Header}, protojson.Unmarshal(body, output)
 	}
+
 	var p problem
 	if json.Unmarshal(body, &p) != nil || p.Status != resp.StatusCode || resp.Header.Get("Content-Type") != "application/problem+json" {
-		return response{}, fmt.Errorf("HTTP %d without a problem document: %s", resp.StatusCode, body)
+		return Response{}, fmt.Errorf("HTTP %d without a problem document: %s", resp.StatusCode, body)
 	}
-	return response{}, newError(p.Code, p.Detail, p.details()...)
+	return Response{}, NewError(p.Code, p.Detail, p.details()...)
 }
 
 // problem is an RFC 9457 problem document, with the members that Likewise adds.
@@ -118,21 +124,4 @@ func (p problem) details() []proto.Message {
 	default:
 		return nil
 	}
-}
-
-// requireHTTP sends a hand-written request, requires the HTTP status, and returns the response's body and header.
-// The target has the form "PUT 127.0.0.1:8080/v1/videos/cat/reaction". The JSON body is optional.
-func requireHTTP(t *testing.T, status int, token, target string, body ...string) (string, http.Header) {
-	t.Helper()
-	method, address, _ := strings.Cut(target, " ")
-	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+address, strings.NewReader(strings.Join(body, "")))
-	require.NoError(t, err)
-	req.Header = newRequest(token, nil).withHeader("Content-Type", "application/json").header
-	resp, err := http1Client(t).Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	reply, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	require.Equal(t, status, resp.StatusCode, "%s: %s", target, reply)
-	return string(reply), resp.Header
 }
