@@ -21,5 +21,5 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
-      - run: make test PACKAGES="./cmd/likewise -v -run TestKafkaConsumerCountsEqualGetCounts"
+      - run: make test PACKAGES="./e2e/commands -v -run TestKafkaConsumerCountsEqualGetCounts"
         env: {LIKEWISE_TEST_KAFKA: "localhost:9092"}

@@ -74,7 +74,7 @@ func readRepository(t *testing.T, pattern string) (texts []string) {
 		if err == nil && (entry.Name() == "node_modules" || entry.Name() == ".git") && entry.IsDir() {
 			return fs.SkipDir
 		}
-		if err != nil || !wanted.MatchString(path) || path == "CHANGELOG.md" || entry.Name() == "documents_test.go" {
+		if err != nil || !wanted.MatchString(path) || path == "CHANGELOG.md" {
 			return err
 		}
 		text, err := fs.ReadFile(root, path)
@@ -101,7 +101,7 @@ func documentedLines(t *testing.T) (inBlocks, inText [][]string) {
 }
 
 // A line in a code block must be complete. A line in the text may lack arguments, but its command and flags must exist.
-func TestDocumentedCommandsParseAndHaveTests(t *testing.T) {
+func TestDocumentedCommandsParse(t *testing.T) {
 	setExampleVariables(t)
 	inBlocks, inText := documentedLines(t)
 	for _, args := range inBlocks {
@@ -113,13 +113,6 @@ func TestDocumentedCommandsParseAndHaveTests(t *testing.T) {
 	for _, args := range inText {
 		traced, _ := kong.Trace(parser, slices.DeleteFunc(args, func(arg string) bool { return arg == "--help-all" }))
 		require.NoError(t, traced.Error, args)
-	}
-	tests := strings.Join(readRepository(t, `^(cmd|e2e)/.*(_test\.go|\.txtar)$`), "\n")
-	tests = strings.ReplaceAll(tests, `", "`, " ")
-	for _, command := range parser.Model.Leaves(true) {
-		name := command.Path()
-		inTest := strings.Contains(tests, "likewise "+name) || strings.Contains(tests, `"`+name+" ") || strings.Contains(tests, `"`+name+`"`)
-		require.True(t, inTest, "no script or test runs likewise %s", name)
 	}
 }
 

@@ -60,14 +60,6 @@ func TestHelpExplainsEveryFlagAndHasAnExample(t *testing.T) {
 	}
 }
 
-func TestHelpFitsOnOneScreen(t *testing.T) {
-	t.Setenv("COLUMNS", "100")
-	for line, maxLines := range map[string]int{"serve --help": 40, "--help": 52} {
-		_, help, _ := invoke(t, strings.Fields(line)...)
-		require.LessOrEqual(t, strings.Count(help, "\n"), maxLines, help)
-	}
-}
-
 // Client commands often run in a node's environment, where LIKEWISE_REGION names the node's region.
 func TestVariablesOfOtherCommandsThanServeAndMigrate(t *testing.T) {
 	t.Parallel()

@@ -55,10 +55,9 @@ func (b *logBuffer) String() string {
 
 // running is a node in the test's process.
 type running struct {
-	addr, ops, gossip string
-	pid               int // 0 unless startProcess started the node
-	log               *logBuffer
-	stop              func() (status int)
+	addr, ops string
+	log       *logBuffer
+	stop      func() (status int)
 }
 
 // startNode runs a serve command until stop is called or the test ends. It returns when the node serves.
@@ -81,13 +80,13 @@ func startNode(t testing.TB, args []string) *running {
 func (n *running) readAddresses() bool {
 	for line := range strings.Lines(n.log.String()) {
 		var entry struct {
-			Msg    string `json:"msg"`
-			Addr   string `json:"listen"`
-			Ops    string `json:"ops_listen"`
-			Gossip string `json:"gossip_listen"`
+			Msg  string `json:"msg"`
+			Addr string `json:"listen"`
+			Ops  string `json:"ops_listen"`
 		}
 		if json.Unmarshal([]byte(line), &entry) == nil && entry.Msg == "serving" {
-			n.addr, n.ops, n.gossip = entry.Addr, entry.Ops, entry.Gossip
+			n.addr = entry.Addr
+			n.ops = entry.Ops
 			return true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// runMainVariable makes the test binary run as likewise, so that a test can kill a command's process.
+// runMainVariable makes the test binary run as likewise, so that scripts need no second binary.
 const runMainVariable = "RUN_AS_LIKEWISE"
 
 func TestMain(m *testing.M) {

@@ -1,4 +1,4 @@
-package main
+package commands
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/certs"
 	"likewise/storage/storagetest"
 )
@@ -20,7 +19,6 @@ const (
 	gossipKey      = "MDEyMzQ1Njc4OWFiY2RlZg=="
 	otherGossipKey = "ZmVkY2JhOTg3NjU0MzIxMA=="
 	rolePassword   = "pass-word"
-	ownSecret      = "0123456789abcdef0123456789abcdef"
 )
 
 // fixtures holds a node's peer certificates and a folder for other files.
@@ -44,8 +42,7 @@ func (f *fixtures) database(t *testing.T, regions string) (address string) {
 	t.Helper()
 	address = storagetest.EmptyURL(t)
 	if regions != "" {
-		status, _, stderr := invoke(t, "migrate", "--database-url", address, "--regions", regions)
-		require.Equal(t, cli.StatusOK, status, stderr)
+		requireOutput(t, statusOK, "", "migrate", "--database-url", address, "--regions", regions)
 	}
 	return address
 }
@@ -129,18 +126,10 @@ func (s badStart) run(t *testing.T) (stderr string) {
 	for _, says := range s.says {
 		require.Contains(t, stderr, says)
 	}
-	for _, secret := range []string{rolePassword, "wrong-word", gossipKey, otherGossipKey, cli.DevSecret} {
+	for _, secret := range []string{rolePassword, "wrong-word", gossipKey, otherGossipKey, devSecret} {
 		require.NotContains(t, stderr, secret)
 	}
 	return stderr
-}
-
-// requireOutput runs a command and checks its exit status and its output.
-func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string) {
-	t.Helper()
-	status, stdout, stderr := invoke(t, args...)
-	require.Equal(t, wantStatus, status, stderr)
-	require.Regexp(t, pattern, stdout+stderr)
 }
 
 func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
@@ -151,21 +140,21 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 		status int
 		flags  []string
 	}{
-		"--listen: .* is in use":                      {cli.StatusFailed, []string{"--listen", inUse}},
-		"--ops-listen: .* is in use":                  {cli.StatusFailed, []string{"--ops-listen", inUse}},
-		"--peer-listen: .* is in use":                 {cli.StatusFailed, []string{"--peer-listen", inUse}},
-		"--gossip-listen: .* is in use":               {cli.StatusFailed, []string{"--gossip-listen", inUse}},
-		"--listen: .* not an address of this machine": {cli.StatusFailed, []string{"--listen", "192.0.2.1:8080", "--dev-secret-public"}},
-		"--peer-key: .* no such file":                 {cli.StatusUsage, []string{"--peer-key", "missing.pem"}},
-		"private key is in --peer-key":                {cli.StatusUsage, []string{"--peer-key", other.Key}},
-		"private key is in --tls-key":                 {cli.StatusUsage, []string{"--tls-cert", f.files.Cert, "--tls-key", other.Key}},
-		"--peer-cert: other nodes would refuse it":    {cli.StatusUsage, []string{"--peer-ca", other.CA}},
-		"--peer-ca: want at least one PEM":            {cli.StatusUsage, []string{"--peer-ca", f.files.Key}},
-		"--peer-advertise: is required":               {cli.StatusUsage, []string{"--peer-listen", ":0"}},
-		"--peer-proxy: want http://host:port":         {cli.StatusUsage, []string{"--peer-proxy", "user:" + rolePassword + "@x"}},
-		"--gossip-key: want base64":                   {cli.StatusUsage, []string{"--gossip-key", "!"}},
-		"--gossip-listen: want IP:port":               {cli.StatusUsage, []string{"--gossip-listen", "localhost:0"}},
-		"--join: want host:port":                      {cli.StatusUsage, []string{"--join", "eu-2"}},
+		"--listen: .* is in use":                      {statusFailed, []string{"--listen", inUse}},
+		"--ops-listen: .* is in use":                  {statusFailed, []string{"--ops-listen", inUse}},
+		"--peer-listen: .* is in use":                 {statusFailed, []string{"--peer-listen", inUse}},
+		"--gossip-listen: .* is in use":               {statusFailed, []string{"--gossip-listen", inUse}},
+		"--listen: .* not an address of this machine": {statusFailed, []string{"--listen", "192.0.2.1:8080", "--dev-secret-public"}},
+		"--peer-key: .* no such file":                 {statusUsage, []string{"--peer-key", "missing.pem"}},
+		"private key is in --peer-key":                {statusUsage, []string{"--peer-key", other.Key}},
+		"private key is in --tls-key":                 {statusUsage, []string{"--tls-cert", f.files.Cert, "--tls-key", other.Key}},
+		"--peer-cert: other nodes would refuse it":    {statusUsage, []string{"--peer-ca", other.CA}},
+		"--peer-ca: want at least one PEM":            {statusUsage, []string{"--peer-ca", f.files.Key}},
+		"--peer-advertise: is required":               {statusUsage, []string{"--peer-listen", ":0"}},
+		"--peer-proxy: want http://host:port":         {statusUsage, []string{"--peer-proxy", "user:" + rolePassword + "@x"}},
+		"--gossip-key: want base64":                   {statusUsage, []string{"--gossip-key", "!"}},
+		"--gossip-listen: want IP:port":               {statusUsage, []string{"--gossip-listen", "localhost:0"}},
+		"--join: want host:port":                      {statusUsage, []string{"--join", "eu-2"}},
 	} {
 		stderr := badStart{args: f.clusterNode("eu-1", database, tt.flags...), status: tt.status}.run(t)
 		require.Regexp(t, want, stderr)
@@ -179,10 +168,10 @@ func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T)
 	f := newFixtures(t)
 	n := startNode(t, f.singleNode(f.database(t, ""), "--listen", ":0", "--dev-secret-public", "--tls-cert", f.files.Cert, "--tls-key", f.files.Key))
 	check := []string{"healthcheck", "--listen", n.addr, "--tls-cert", f.files.Cert}
-	requireOutput(t, cli.StatusOK, "^$", check...)
-	requireOutput(t, cli.StatusRefused, "400 Bad Request|reset|EOF|broken pipe", "healthcheck", "--listen", n.addr)
-	require.Equal(t, cli.StatusOK, n.stop())
-	requireOutput(t, cli.StatusRefused, "/healthz", check...)
+	requireOutput(t, statusOK, "^$", check...)
+	requireOutput(t, statusRefused, "400 Bad Request|reset|EOF|broken pipe", "healthcheck", "--listen", n.addr)
+	require.Equal(t, statusOK, n.stop())
+	requireOutput(t, statusRefused, "/healthz", check...)
 }
 
 // R2

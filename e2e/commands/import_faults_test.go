@@ -1,6 +1,6 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"fmt"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -26,7 +25,7 @@ func TestImportOverwriteCorrectsWrongImportBesideLiveWrites(t *testing.T) {
 	conn := storagetest.Conn(t, url)
 	likewise := func(args ...string) string {
 		status, stdout, stderr := invoke(t, append(args, "--database-url", url)...)
-		require.Equal(t, cli.StatusOK, status, stderr)
+		require.Equal(t, statusOK, status, stderr)
 		return stdout + stderr
 	}
 	writeFile := func(reaction string) string {

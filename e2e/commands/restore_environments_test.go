@@ -1,6 +1,6 @@
 //go:build environments
 
-package main
+package commands
 
 import (
 	"strings"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
@@ -18,18 +17,14 @@ import (
 // R46: RESTORE replaces each table by a table with another id. The restored counter shard has a lower
 // rev, so a cache that merged it with the cached shard would keep the lost like.
 func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
-	noDemo(t)
 	direct := storagetest.EmptyURL(t)
 	gateway, err := fakecockroach.New(t.Context(), direct, fakecockroach.Options{Staleness: time.Millisecond})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
 	conn := storagetest.Conn(t, direct)
 	url := gateway.URL(conn.Config().Database)
-	status, _, stderr := invoke(t, "migrate", "--regions", "eu", "--database-url", url)
-	require.Equal(t, cli.StatusOK, status, stderr)
+	requireOutput(t, statusOK, "", "migrate", "--regions", "eu", "--database-url", url)
 	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--deadline", "30s"})
-	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
-	require.NoError(t, err)
 	awaitCounts := func(want string) {
 		wait.Until(t, "the node shows "+want, func() bool {
 			_, stdout, _ := invoke(t, "counts", "cat", "--addr", n.addr)
@@ -37,8 +32,7 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 		})
 	}
 	like := func() {
-		status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-		require.Equal(t, cli.StatusOK, status, stderr)
+		requireOutput(t, statusOK, "", "set", "cat", "LIKE", "--addr", n.addr, "--user", "alice")
 		awaitCounts("1 like,")
 	}
 
@@ -49,6 +43,6 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 		SELECT video_id, counter_slot, 0, 0, rev - 1, updated_at FROM replaced`)
 	awaitCounts("0 likes,")
 	like()
-	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
+	require.Equal(t, statusOK, n.stop())
 	require.Empty(t, gateway.Refusals())
 }

@@ -1,17 +1,15 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"context"
 	"fmt"
 	"net/url"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
@@ -19,17 +17,16 @@ import (
 
 // R47, R57
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
-	noDemo(t)
 	f := newFixtures(t)
 	owner := f.database(t, "")
 	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE TABLE videos (id INT8)")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
-	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, migrate...)
-	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
+	requireOutput(t, statusFailed, `table "videos".*--schema likes`, migrate...)
+	requireOutput(t, statusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
 
 	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
-	requireOutput(t, cli.StatusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
-	requireOutput(t, cli.StatusOK, "up to date", migrate...)
+	requireOutput(t, statusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
+	requireOutput(t, statusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
 	prefix := schema.RolePrefix(admin.Config().Database, "like")
 	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole} {
@@ -42,13 +39,13 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 		})
 	}
 	n := startNode(t, f.singleNode(as[sqldb.WriteRole]))
-	requireLike(t, n, "cat")
-	requireOutput(t, cli.StatusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
+	requireLike(t, n, "cat", "alice")
+	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
 	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
-	requireOutput(t, cli.StatusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
-	requireOutput(t, cli.StatusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
-	requireOutput(t, cli.StatusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
+	requireOutput(t, statusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
+	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
+	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }
 
 // R47
@@ -56,50 +53,42 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 	t.Parallel()
 	database := storagetest.EmptyURL(t)
 	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
-	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "likes")...)
-	requireOutput(t, cli.StatusFailed, "add --schema likes", migrate...)
-	requireOutput(t, cli.StatusFailed, "add --schema likes", newFixtures(t).singleNode(database)...)
-	requireOutput(t, cli.StatusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
-	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "public")...)
+	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likes")...)
+	requireOutput(t, statusFailed, "add --schema likes", migrate...)
+	requireOutput(t, statusFailed, "add --schema likes", newFixtures(t).singleNode(database)...)
+	requireOutput(t, statusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
+	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "public")...)
 }
 
 // R47
 func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
-	noDemo(t)
 	f := newFixtures(t)
 	address := f.database(t, "eu")
 	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
 	const downgrade = "DELETE FROM likewise_versions; INSERT INTO likewise_versions VALUES (0, 0, 'old'); DROP TABLE audits"
 
 	storagetest.Exec(t, storagetest.Conn(t, address), downgrade)
-	requireOutput(t, cli.StatusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
-	requireOutput(t, cli.StatusOK, "up to date", migrate...)
+	requireOutput(t, statusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
+	requireOutput(t, statusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), downgrade) // fails unless migrate has added the table
-	requireLike(t, startNode(t, f.singleNode(address)), "upgraded")
+	requireLike(t, startNode(t, f.singleNode(address)), "upgraded", "alice")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := schema.CurrentVersion().Number
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, ''); ALTER TABLE nodes RENAME TO renamed", own+1, own))
-	requireOutput(t, cli.StatusOK, "up to date", migrate...)
+	requireOutput(t, statusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
-	requireLike(t, startNode(t, f.singleNode(address)), "newer")
+	requireLike(t, startNode(t, f.singleNode(address)), "newer", "alice")
 
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, '')", own+2, own+1))
 	for _, args := range [][]string{migrate, f.singleNode(address), f.clusterNode("eu-1", address)} {
-		requireOutput(t, cli.StatusFailed, "binary is too old", args...)
+		requireOutput(t, statusFailed, "binary is too old", args...)
 	}
-}
-
-func requireLike(t *testing.T, n *running, video string) {
-	t.Helper()
-	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
-	require.NoError(t, err)
-	requireOutput(t, cli.StatusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--token", token)
 }
 
 // R47
 func TestMigrateAsSchemaOwnerNeedsNoRightOnDatabase(t *testing.T) {
 	t.Parallel()
 	address := createRole(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
-	requireOutput(t, cli.StatusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
+	requireOutput(t, statusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
 }

@@ -1,18 +1,15 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
-	"likewise/deploy/local/process"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -35,8 +32,7 @@ func TestUserClearAndMergeContinueAfterKill(t *testing.T) {
 			store, conn := storagetest.Open(t, url), storagetest.Conn(t, url)
 			number := func(sql string, args ...any) int { return int(storagetest.Number(t, conn, sql, args...)) }
 			succeed := func(args ...string) {
-				status, _, stderr := invoke(t, append(args, "--database-url", url)...)
-				require.Equal(t, cli.StatusOK, status, stderr)
+				requireOutput(t, statusOK, "", append(args, "--database-url", url)...)
 			}
 			storagetest.WriteMany(t, store, 2*videos, func(i int) storage.Set {
 				return routed(storagetest.Set(fmt.Sprint("video-", i/2), []string{"old", "bystander"}[i%2], storage.Like))
@@ -46,11 +42,7 @@ func TestUserClearAndMergeContinueAfterKill(t *testing.T) {
 
 			storagetest.Exec(t, conn, `BEGIN; SELECT FROM reactions WHERE user_id = 'old' AND video_id =
 				(SELECT video_id FROM reactions WHERE user_id = 'old' ORDER BY updated_at, video_id OFFSET 150 LIMIT 1) FOR UPDATE`)
-			self, err := os.Executable()
-			require.NoError(t, err)
-			child, err := process.Start(process.Spec{Path: self, Args: args, Env: []string{runMainVariable + "=1", "LIKEWISE_DATABASE_URL=" + url}, Output: os.Stderr})
-			require.NoError(t, err)
-			t.Cleanup(child.Kill)
+			child := startCommand(t, append(args, "--database-url", url)...)
 			storagetest.UntilBlocking(t, conn)
 			child.Kill()
 			storagetest.Exec(t, conn, "ROLLBACK")

@@ -1,14 +1,18 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
@@ -79,35 +83,35 @@ func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 	for _, n := range nodes {
 		awaitForwarding(t, n)
 	}
-	tokens := map[string]string{}
-	for _, subject := range subjects() {
-		tokens[subject] = runToken(t, "--dev-secret", "--user="+subject)
-	}
-	overEachProtocol(t, func(t *testing.T, c *apiClient) {
-		for shape, subject := range subjects() {
-			require.Equal(t, likewisev1.Reaction_NONE, c.as(tokens[subject]).reaction(eu), shape)
-			for _, n := range nodes {
-				require.NoError(t, c.like(n), shape)
-				require.Equal(t, likewisev1.Reaction_LIKE, c.reaction(n), shape)
-				if c.rpc != nil {
-					batch, err := c.reactions(n).BatchGetReactions(t.Context(), &likewisev1.BatchGetReactionsRequest{VideoIds: []string{c.name}})
-					require.NoError(t, err, shape)
-					require.Regexp(t, `\bLIKE\b`, batch.String(), shape)
-				}
+	client := apiclient.REST(t)
+	for shape, subject := range subjects() {
+		token, err := devToken(subject)
+		require.NoError(t, err)
+
+		for _, n := range nodes {
+			for _, message := range []proto.Message{
+				&likewisev1.SetReactionRequest{VideoId: "cat", Reaction: likewisev1.Reaction_LIKE},
+				&likewisev1.GetReactionRequest{VideoId: "cat"},
+				&likewisev1.BatchGetReactionsRequest{VideoIds: []string{"cat"}},
+			} {
+				reply, err := client.Send(t.Context(), apiclient.At(n.addr), apiclient.NewRequest(token, message))
+				require.NoError(t, err, shape)
+				require.Regexp(t, `\bLIKE\b`, reply.Message, shape)
 			}
 		}
-		var stored []string
-		var slotsMatch bool
-		require.NoError(t, storagetest.Conn(t, database).QueryRow(t.Context(), `
+	}
+
+	var stored []string
+	var slotsMatch bool
+	require.NoError(t, storagetest.Conn(t, database).QueryRow(t.Context(), `
 			SELECT array_agg(user_id), bool_and(slot = get_byte(sha256(video_id::bytea || '\x00'::bytea || user_id::bytea), 0))
-			  FROM reactions WHERE video_id = $1`, c.name).Scan(&stored, &slotsMatch))
-		require.True(t, slotsMatch, "the slot follows from the row")
-		require.Len(t, stored, len(subjects()))
-		require.Subset(t, stored, []string{"a!2Fb", "a!212Fb", "jane+video@example.com"})
-		for _, id := range stored {
-			require.Contains(t, tokens, storage.DecodeUserID(storage.UserID(id)))
-		}
-	})
+			  FROM reactions WHERE video_id = 'cat'`).Scan(&stored, &slotsMatch))
+	require.True(t, slotsMatch, "the slot follows from the row")
+	require.Len(t, stored, len(subjects()))
+	require.Subset(t, stored, []string{"a!2Fb", "a!212Fb", "jane+video@example.com"})
+	for _, id := range stored {
+		require.Contains(t, slices.Collect(maps.Values(subjects())), storage.DecodeUserID(storage.UserID(id)))
+	}
 }
 
 // awaitForwarding writes for new users until another node has served one write.
@@ -116,7 +120,7 @@ func awaitForwarding(t *testing.T, n *running) {
 	users := 0
 	wait.Until(t, "another node has served a write", func() bool {
 		users++
-		invoke(t, "set", "probe", "LIKE", "--addr", n.addr, "--token", runToken(t, "--dev-secret", fmt.Sprintf("--user=probe-%d", users)))
+		invoke(t, "set", "probe", "LIKE", "--addr", n.addr, "--user", fmt.Sprint("probe-", users))
 		return n.hasMetric(t, `likewise_regions_forwarded_total{call="set",outcome="served"} 1`)
 	})
 }

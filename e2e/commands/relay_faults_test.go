@@ -1,16 +1,12 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 
 	"likewise/storage/storagetest"
 )
@@ -19,7 +15,7 @@ import (
 func TestRelayProcessKilledMissesNothing(t *testing.T) {
 	t.Parallel()
 	n := startNodeForChanges(t, storagetest.EmptyURL(t))
-	var received logBuffer
+	received := newLogFile(t)
 	var untilKill atomic.Int64
 	kill, killed := make(chan struct{}), make(chan struct{})
 	args := relayTo(t, n, filepath.Join(t.TempDir(), "cursor"), func(body []byte) {
@@ -31,22 +27,16 @@ func TestRelayProcessKilledMissesNothing(t *testing.T) {
 		_, _ = received.Write(body)
 	})
 	start := func() (sigkill func()) {
-		var log logBuffer
-		process := exec.CommandContext(t.Context(), os.Args[0], args...)
-		process.Env, process.Stderr = append(os.Environ(), runMainVariable+"=1"), &log
-		require.NoError(t, process.Start())
-		awaitText(t, &log, "relaying")
-		return func() {
-			require.NoError(t, process.Process.Kill())
-			require.ErrorContains(t, process.Wait(), "killed")
-		}
+		relay := startCommand(t, args...)
+		awaitText(t, relay.log, "relaying")
+		return relay.Kill
 	}
 
 	start()() // the first process only saves the cursor of --from now
 	const rounds, likes = 4, 5
 	for round := range rounds {
 		for i := range likes {
-			likeCat(t, n, fmt.Sprint("user-", round*likes+i))
+			requireLike(t, n, "cat", fmt.Sprint("user-", round*likes+i))
 		}
 		untilKill.Store(int64(round + 1))
 		sigkill := start()
@@ -56,6 +46,6 @@ func TestRelayProcessKilledMissesNothing(t *testing.T) {
 	}
 	defer start()()
 	for i := range rounds * likes {
-		awaitText(t, &received, fmt.Sprintf(`"user-%d"`, i))
+		awaitText(t, received, fmt.Sprintf(`"user-%d"`, i))
 	}
 }

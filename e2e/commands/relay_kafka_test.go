@@ -1,13 +1,11 @@
-package main
+package commands
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
@@ -64,14 +62,9 @@ func newKafkaTopic(t *testing.T) (string, *kgo.Client) {
 func relayWhile(t testing.TB, opsAddr, to string, work func()) {
 	t.Helper()
 	args := []string{"relay", "--addr", opsAddr, "--from", "oldest", "--to", to, "--cursor-file", filepath.Join(t.TempDir(), "cursor")}
-	ctx, cancel := context.WithCancel(t.Context())
-	log, ended := &logBuffer{}, make(chan int, 1)
-	go func() { ended <- run(ctx, args, cli.Streams{Out: io.Discard, Err: log}) }()
-	defer func() {
-		cancel()
-		require.Equal(t, cli.StatusOK, <-ended, "%s", log)
-	}()
+	relay := startCommand(t, args...)
 	work()
+	require.Equal(t, statusOK, relay.stop())
 }
 
 // consumed is a change as a consumer decodes it, without Likewise's types.
@@ -102,16 +95,14 @@ func TestKafkaConsumerCountsEqualGetCounts(t *testing.T) {
 	t.Parallel()
 	node := startNodeForChanges(t, storagetest.EmptyURL(t))
 	to, consumer := newKafkaTopic(t)
-	httpClient := &http.Client{Transport: &http.Transport{}}
-	defer httpClient.CloseIdleConnections()
-	client, random := workload.Dial(httpClient, node.addr), rand.New(rand.NewPCG(1, 2))
+	client, random := workload.Dial(apiclient.HTTP1(t), node.addr), rand.New(rand.NewPCG(1, 2))
 	videos, reactions := []string{"cat", "dog"}, []likewisev1.Reaction{likewisev1.Reaction_LIKE, likewisev1.Reaction_DISLIKE, likewisev1.Reaction_NONE}
 
 	var input []consumed
 	relayWhile(t, node.ops, to, func() {
 		changed := 0
 		for range 200 {
-			token, err := cli.SigningFlags{}.Mint(fmt.Sprint("Zoë/", random.IntN(20)), time.Hour)
+			token, err := devToken(fmt.Sprint("Zoë/", random.IntN(20)))
 			require.NoError(t, err)
 			reply, err := client.SetReaction(verify.WithToken(t.Context(), token),
 				&likewisev1.SetReactionRequest{VideoId: videos[random.IntN(2)], Reaction: reactions[random.IntN(3)]})

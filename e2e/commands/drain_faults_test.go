@@ -1,17 +1,23 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
+	"likewise/e2e/harness/apiclient"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
 )
 
 // R44
@@ -19,14 +25,9 @@ func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 	t.Parallel()
 	f := newFixtures(t)
 	n := startNode(t, f.singleNode(f.database(t, "eu"), "--drain-delay", "6s", "--drain-timeout", "1s"))
-	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
-	require.NoError(t, err)
-	client := &http.Client{Transport: &http.Transport{}}
-	defer client.CloseIdleConnections()
+	client := apiclient.HTTP1(t)
 	health := func() int {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr+"/healthz", http.NoBody)
-		require.NoError(t, err)
-		resp, err := client.Do(req)
+		resp, err := client.Get("http://" + n.addr + "/healthz")
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		require.False(t, resp.Close, "connections stay open during the delay")
@@ -35,13 +36,13 @@ func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 	require.Equal(t, http.StatusOK, health())
 
 	began := time.Now()
-	go n.stop()
+	require.NoError(t, n.Signal(syscall.SIGTERM))
 	for ; time.Since(began) < 2*time.Second; <-time.After(100 * time.Millisecond) { // longer than --drain-timeout
-		status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-		require.Equal(t, cli.StatusOK, status, stderr)
+		requireOutput(t, statusOK, "", "set", "cat", "LIKE", "--addr", n.addr, "--user", "alice")
 	}
 	require.Equal(t, http.StatusServiceUnavailable, health())
-	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
+	<-n.Done()
+	require.NoError(t, n.Err())
 	require.GreaterOrEqual(t, time.Since(began), 6*time.Second)
 }
 
@@ -60,4 +61,24 @@ func TestIdleTimeoutClosesIdleConnection(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(reply), "200 OK")
 	require.GreaterOrEqual(t, time.Since(began), 500*time.Millisecond)
+}
+
+// R44: a write that waits for a lock does not delay the node's stop.
+func TestDrainTimeoutBoundsStop(t *testing.T) {
+	url := storagetest.EmptyURL(t)
+	n := startNode(t, []string{
+		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--drain-timeout", "1s",
+	})
+	_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN; SELECT FROM slots FOR UPDATE")
+	require.NoError(t, err)
+	var caller sync.WaitGroup
+	caller.Go(func() {
+		status, _, _ := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--user", "alice")
+		assert.Equal(t, statusFailed, status)
+	})
+	wait.Until(t, "the node logs a failed transaction", func() bool { return strings.Contains(n.log.String(), "transaction failed") })
+	began := time.Now()
+	require.Equal(t, statusFailed, n.stop(), "it says that it had to break off a call")
+	require.Less(t, time.Since(began), 7500*time.Millisecond, "it does not wait for its caller's deadline of 10 s")
+	caller.Wait()
 }

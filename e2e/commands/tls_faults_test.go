@@ -1,6 +1,6 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"crypto/ecdsa"
@@ -12,21 +12,19 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"math/big"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
-
-	"likewise/cmd/likewise/internal/cli"
 )
 
 func TestServeWithTLSAndKeySet(t *testing.T) {
-	noDemo(t)
 	f := newFixtures(t)
 	cert, key := selfSigned(t, f)
 	login := newIssuer(t, f)
@@ -36,9 +34,11 @@ func TestServeWithTLSAndKeySet(t *testing.T) {
 		"--jwks-file", login.file, "--jwt-issuer", "https://login.example", "--jwt-audience", "likewise,other",
 	})
 	addr := n.addr
+	plain := httptest.NewServer(http.NotFoundHandler())
+	defer plain.Close()
 	alice := login.token(t, jwt.MapClaims{"sub": "alice", "iss": "https://login.example", "aud": "likewise"})
 	foreign := login.token(t, jwt.MapClaims{"sub": "alice", "iss": "https://login.example", "aud": "shop"})
-	dev, err := cli.SigningFlags{}.Mint("alice", time.Hour)
+	dev, err := devToken("alice")
 	require.NoError(t, err)
 
 	for name, tt := range map[string]struct {
@@ -46,27 +46,27 @@ func TestServeWithTLSAndKeySet(t *testing.T) {
 		status int
 		says   string
 	}{
-		"a like":                       {[]string{"set", "cat", "like", "--addr", "https://" + addr, "--ca", cert, "--token", alice}, cli.StatusOK, "LIKE"},
-		"a count":                      {[]string{"counts", "cat", "--addr", "https://" + addr, "--ca", cert}, cli.StatusOK, "likes"},
-		"TLS on --ops-listen":          {[]string{"video", "delete", "cat", "--addr", "https://" + n.ops, "--ca", cert, "--token", alice}, cli.StatusRefused, "permission_denied"},
-		"a token for another service":  {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", foreign}, cli.StatusRefused, "unauthenticated"},
-		"the development secret's":     {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", dev}, cli.StatusRefused, "unauthenticated"},
-		"a CA that is not trusted":     {[]string{"counts", "cat", "--addr", "https://" + addr}, cli.StatusFailed, "--ca: "},
-		"a name that is not in it":     {[]string{"counts", "cat", "--addr", "https://localhost" + addr[strings.LastIndex(addr, ":"):], "--ca", cert}, cli.StatusFailed, "--addr: "},
-		"plaintext to a node with TLS": {[]string{"counts", "cat", "--addr", addr}, cli.StatusFailed, "--addr: "},
-		"TLS to a port without it":     {[]string{"counts", "cat", "--addr", "https://" + plainPort(t)}, cli.StatusFailed, "does not speak TLS"},
+		"a like":                       {[]string{"set", "cat", "like", "--addr", "https://" + addr, "--ca", cert, "--token", alice}, statusOK, "LIKE"},
+		"a count":                      {[]string{"counts", "cat", "--addr", "https://" + addr, "--ca", cert}, statusOK, "likes"},
+		"TLS on --ops-listen":          {[]string{"video", "delete", "cat", "--addr", "https://" + n.ops, "--ca", cert, "--token", alice}, statusRefused, "permission_denied"},
+		"a token for another service":  {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", foreign}, statusRefused, "unauthenticated"},
+		"the development secret's":     {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", dev}, statusRefused, "unauthenticated"},
+		"a CA that is not trusted":     {[]string{"counts", "cat", "--addr", "https://" + addr}, statusFailed, "--ca: "},
+		"a name that is not in it":     {[]string{"counts", "cat", "--addr", "https://localhost" + addr[strings.LastIndex(addr, ":"):], "--ca", cert}, statusFailed, "--addr: "},
+		"plaintext to a node with TLS": {[]string{"counts", "cat", "--addr", addr}, statusFailed, "--addr: "},
+		"TLS to a port without it":     {[]string{"counts", "cat", "--addr", "https://" + plain.Listener.Addr().String()}, statusFailed, "does not speak TLS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, stdout, stderr := invoke(t, tt.args...)
 			require.Equal(t, tt.status, status, stdout+stderr)
 			require.Contains(t, stdout+stderr, tt.says)
-			if status != cli.StatusOK {
+			if status != statusOK {
 				requireOneLine(t, stderr)
 			}
 		})
 	}
 
-	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
+	require.Equal(t, statusOK, n.stop())
 }
 
 func newIssuer(t *testing.T, f *fixtures) issuer {
@@ -92,31 +92,6 @@ func (i issuer) token(t *testing.T, claims jwt.MapClaims) string {
 	signed, err := token.SignedString(i.private)
 	require.NoError(t, err)
 	return signed
-}
-
-// plainPort answers everything by a word that is no TLS.
-func plainPort(t *testing.T) string {
-	t.Helper()
-	var lc net.ListenConfig
-	ln, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	done := make(chan struct{})
-	t.Cleanup(func() {
-		ln.Close()
-		<-done
-	})
-	go func() {
-		defer close(done)
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n")
-			conn.Close()
-		}
-	}()
-	return ln.Addr().String()
 }
 
 // selfSigned writes a certificate for 127.0.0.1 that is its own CA.

@@ -1,6 +1,6 @@
 //go:build faults && linux
 
-package main
+package commands
 
 import (
 	"bytes"
@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2/hpack"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/storage"
 )
 
@@ -105,8 +104,6 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 	cert, key := selfSigned(t, f)
 	serve := f.singleNode(f.database(t, "eu"), "--tls-cert", cert, "--tls-key", key)
 	direct := []string{"--trusted-proxies", "none"}
-	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
-	require.NoError(t, err)
 
 	loads := []struct {
 		conns, networks, mostMB int
@@ -126,7 +123,7 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 	for shape, wire := range attacks() {
 		for _, load := range loads {
 			t.Run(fmt.Sprintf("%s/%d from %d flag=%t", shape, load.conns, load.networks, load.flags != nil), func(t *testing.T) {
-				n := startProcess(t, slices.Concat(serve, load.flags))
+				n := startNode(t, slices.Concat(serve, load.flags))
 				before := memoryOf(t, n).VmRSS
 
 				var attackers sync.WaitGroup
@@ -137,8 +134,8 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 				}
 				storage.Sleep(t.Context(), load.duration)
 
-				status, _, stderr := invoke(t, "set", "cat", "like", "--addr", "https://"+n.addr, "--ca", cert, "--token", token)
-				assert.Equal(t, cli.StatusOK, status, "an ordinary client at another address: %s", stderr)
+				status, _, stderr := invoke(t, "set", "cat", "like", "--addr", "https://"+n.addr, "--ca", cert, "--user", "alice")
+				assert.Equal(t, statusOK, status, "an ordinary client at another address: %s", stderr)
 
 				grownMB := int(memoryOf(t, n).VmHWM-before) / 1e6
 				t.Logf("the peak of resident memory rose by %d MB", grownMB)
@@ -165,7 +162,7 @@ func attack(ctx context.Context, from net.IP, addr string, payload []byte) {
 
 func memoryOf(t *testing.T, n *running) procfs.ProcStatus {
 	t.Helper()
-	process, err := procfs.NewProc(n.pid)
+	process, err := procfs.NewProc(n.Pid())
 	require.NoError(t, err)
 	status, err := process.NewStatus()
 	require.NoError(t, err)

@@ -1,6 +1,6 @@
 //go:build faults
 
-package main
+package commands
 
 import (
 	"context"
@@ -11,21 +11,17 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/certs"
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/postgres"
@@ -58,7 +54,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, pg.Close(context.WithoutCancel(t.Context()))) })
 	admin := storagetest.Conn(t, pg.URL("postgres"))
-	requireOutput(t, cli.StatusOK, "", "migrate", "--database-url", pg.URL("postgres"), "--regions", "eu")
+	requireOutput(t, statusOK, "", "migrate", "--database-url", pg.URL("postgres"), "--regions", "eu")
 	configureDatabase := func(set pemSet) {
 		for name, content := range set.files() { // the server writes the files, because it must own its key
 			storagetest.Exec(t, admin, fmt.Sprintf("COPY (SELECT unnest(string_to_array('%s', chr(10)))) TO PROGRAM 'cat > server.%s'", content, name))
@@ -78,7 +74,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		})
 	}
 	start := func(name string, more ...string) *running {
-		return startProcess(t, f.clusterNode(name, databaseURL("write"), append(more, "--follower-url", databaseURL("read"), "--ops-listen", "127.0.0.1:0",
+		return startNode(t, f.clusterNode(name, databaseURL("write"), append(more, "--follower-url", databaseURL("read"), "--ops-listen", "127.0.0.1:0",
 			"--tls-cert", f.files.Cert, "--tls-key", f.files.Key, "--deadline", "30s", "--peer-timeout", "30s")...))
 	}
 	peerAddr, err := loopback.FreeAddr(t.Context(), loopback.Host())
@@ -136,8 +132,8 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	}
 
 	// A pool keeps a connection for minutes, so the test ends the connections. Only the first node opens new ones.
-	second.stop()
-	third.stop()
+	second.Kill()
+	third.Kill()
 	storagetest.Exec(t, admin, "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_ssl WHERE ssl")
 	wait.Until(t, "both URLs log in with the new certificate", func() bool {
 		return storagetest.Number(t, admin, `SELECT count(DISTINCT application_name LIKE '%read') FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)
@@ -149,7 +145,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 func writeUntil(ctx context.Context, stopped *atomic.Bool, client *http.Client, n *running) error {
 	reactions := likewisev1connect.NewReactionServiceClient(client, "https://"+n.addr)
 	for i := 0; !stopped.Load(); i++ {
-		token, err := cli.SigningFlags{}.Mint(fmt.Sprint(n.addr, "-", i), time.Hour)
+		token, err := devToken(fmt.Sprint(n.addr, "-", i))
 		if err != nil {
 			return err
 		}
@@ -160,29 +156,6 @@ func writeUntil(ctx context.Context, stopped *atomic.Bool, client *http.Client, 
 		}
 	}
 	return nil
-}
-
-// startProcess is like startNode, but the node is a process of its own.
-func startProcess(t *testing.T, args []string) *running {
-	t.Helper()
-	n := &running{log: &logBuffer{}}
-	child := exec.CommandContext(t.Context(), os.Args[0], args...)
-	child.Env, child.Stderr = append(os.Environ(), runMainVariable+"=1"), n.log
-	require.NoError(t, child.Start())
-	n.pid = child.Process.Pid
-	n.stop = sync.OnceValue(func() int {
-		_ = child.Process.Kill() // fails if the test's context has already ended the process
-		_ = child.Wait()
-		return child.ProcessState.ExitCode()
-	})
-	t.Cleanup(func() {
-		n.stop()
-		if t.Failed() {
-			t.Log(n.log)
-		}
-	})
-	wait.Until(t, "the node serves", n.readAddresses)
-	return n
 }
 
 // pemSet is the content of a CA file, a certificate file and a key file.

@@ -1,4 +1,4 @@
-package main
+package commands
 
 import (
 	"bytes"
@@ -11,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
-	"sync"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -20,8 +18,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"likewise/cmd/likewise/internal/cli"
-	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage/storagetest"
@@ -35,28 +31,6 @@ func startNodeForChanges(t testing.TB, databaseURL string) *running {
 		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
 		"--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s",
 	})
-}
-
-func likeCat(t *testing.T, n *running, user string) {
-	t.Helper()
-	status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--user", user)
-	require.Equal(t, cli.StatusOK, status, stderr)
-}
-
-// startCommand runs a command in the background. The function stop interrupts the command and returns its exit status.
-func startCommand(t *testing.T, args ...string) (output *logBuffer, stop func() int) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	output, ended := &logBuffer{}, make(chan int, 1)
-	go func() { ended <- run(ctx, args, cli.Streams{Out: output, Err: output}) }()
-	stop = sync.OnceValue(func() int { cancel(); return <-ended })
-	t.Cleanup(func() { stop() })
-	return output, stop
-}
-
-func awaitText(t *testing.T, output *logBuffer, text string) {
-	t.Helper()
-	wait.Until(t, "the output has "+text, func() bool { return strings.Contains(output.String(), text) })
 }
 
 // relayTo starts a webhook, and returns the command line of a relay to it. The webhook passes each verified body to receive.
@@ -77,7 +51,7 @@ func relayTo(t *testing.T, n *running, cursorFile string, receive func(body []by
 func TestChangesFollowsUntilBrokenPipeOrInterrupt(t *testing.T) {
 	t.Parallel()
 	n := startNodeForChanges(t, storagetest.EmptyURL(t))
-	likeCat(t, n, "Anna B")
+	requireLike(t, n, "cat", "Anna B")
 	changes := []string{"changes", "--addr", n.ops, "--follow"}
 
 	in, closed, err := os.Pipe()
@@ -85,15 +59,18 @@ func TestChangesFollowsUntilBrokenPipeOrInterrupt(t *testing.T) {
 	defer closed.Close()
 	require.NoError(t, in.Close())
 	var stderr bytes.Buffer
-	require.Equal(t, cli.StatusBrokenPipe, run(t.Context(), changes, cli.Streams{Out: closed, Err: &stderr}))
+	cmd := command(t, changes...)
+	cmd.Stdout = closed
+	cmd.Stderr = &stderr
+	require.EqualError(t, cmd.Run(), "exit status 141")
 	require.Empty(t, stderr.String())
 
-	output, stop := startCommand(t, changes...)
-	awaitText(t, output, "Anna B")
-	likeCat(t, n, "bob")
-	awaitText(t, output, "bob")
-	require.Equal(t, cli.StatusOK, stop())
-	require.Contains(t, output.String(), "interrupted after 2 changes")
+	follower := startCommand(t, changes...)
+	awaitText(t, follower.log, "Anna B")
+	requireLike(t, n, "cat", "bob")
+	awaitText(t, follower.log, "bob")
+	require.Equal(t, statusOK, follower.stop())
+	require.Contains(t, follower.log.String(), "interrupted after 2 changes")
 }
 
 func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
@@ -109,7 +86,7 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 		}))
 	defer node.Close()
 	status, _, stderr := invoke(t, "changes", "--addr", node.URL, "--token-file", tokenFile, "--token", "unused")
-	require.Equal(t, cli.StatusFailed, status)
+	require.Equal(t, statusFailed, status)
 	require.Equal(t, "likewise: unavailable: Bearer renewed\n", stderr)
 }
 
@@ -119,13 +96,13 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	database, cursorFile := storagetest.EmptyURL(t), filepath.Join(t.TempDir(), "cursor")
 	n := startNodeForChanges(t, database)
 	conn := storagetest.Conn(t, database)
-	var received logBuffer
+	received := newLogFile(t)
 	args := relayTo(t, n, cursorFile, func(body []byte) { _, _ = received.Write(body) })
-	likeCat(t, n, "early")
-	log, stop := startCommand(t, append(args, "--metrics-listen", "127.0.0.1:0")...)
-	awaitText(t, log, "relaying")
-	likeCat(t, n, "anna")
-	awaitText(t, &received, "anna")
+	requireLike(t, n, "cat", "early")
+	relay := startCommand(t, append(args, "--metrics-listen", "127.0.0.1:0")...)
+	awaitText(t, relay.log, "relaying")
+	requireLike(t, n, "cat", "anna")
+	awaitText(t, received, "anna")
 	var event struct {
 		Type string
 		Data struct{ UserID string }
@@ -133,31 +110,26 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(received.String()), &event), "--from now skips the earlier change")
 	require.Equal(t, "reaction.changed anna", event.Type+" "+event.Data.UserID)
 
-	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(log.String())[1]
-	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + addr + "/metrics")
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	metrics, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	require.Contains(t, string(metrics), "\nlikewise_relay_lag_seconds ")
+	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(relay.log.String())[1]
+	require.Contains(t, metricsAt(t, addr), "\nlikewise_relay_lag_seconds ")
 
 	status, _, stderr := invoke(t, args...)
-	require.Equal(t, cli.StatusFailed, status)
+	require.Equal(t, statusFailed, status)
 	require.Contains(t, stderr, "another relay uses "+cursorFile)
 
-	_, err = conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
+	_, err := conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
 	require.NoError(t, err)
-	awaitText(t, &received, "stream.reset")
-	likeCat(t, n, "bob")
-	awaitText(t, &received, "bob")
-	require.Equal(t, cli.StatusOK, stop(), "%s", log)
-	require.NotContains(t, log.String(), webhookSecret)
+	awaitText(t, received, "stream.reset")
+	requireLike(t, n, "cat", "bob")
+	awaitText(t, received, "bob")
+	require.Equal(t, statusOK, relay.stop())
+	require.NotContains(t, relay.log.String(), webhookSecret)
 
-	likeCat(t, n, "late")
+	requireLike(t, n, "cat", "late")
 	_, err = conn.Exec(t.Context(), `DELETE FROM changes; DELETE FROM cursors WHERE name = 'sweep_changes';
 		INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, next_offset, now(), now() FROM slots`)
 	require.NoError(t, err)
 	status, _, stderr = invoke(t, args...)
-	require.Equal(t, cli.StatusRefused, status, stderr)
+	require.Equal(t, statusRefused, status, stderr)
 	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(cursorFile), stderr)
 }
