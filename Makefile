@@ -91,7 +91,7 @@ test-release: build ## Build a release in bin/release, and test its archives, pa
 
 soak: build ## Run the simulation and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
-	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions
+	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions/nodetest
 	LIKEWISE_SOAK=$(or $(DURATION),10m) go test -count=1 -tags faults,soak -v -timeout 0 -run TestSoak ./e2e/faults/scenarios
 
 bench: build ## Compare with two small services (ARGS="-rounds 3"), or measure the background jobs (JOBS=1); needs Linux

@@ -7,35 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
-
 	"likewise/regions/auth"
-	"likewise/regions/internal/testkit"
-	"likewise/routing"
 	"likewise/storage"
 )
-
-// newIdleNode returns a node that does not run. Benchmarks and fuzz targets call its handlers directly.
-func newIdleNode(tb testing.TB, options ...nodeOption) *node {
-	tb.Helper()
-	core, logs := observer.New(zap.WarnLevel)
-	n := &node{store: testkit.NewStore(), routes: &testkit.Routes{}, registry: prometheus.NewRegistry(), logs: logs}
-	n.routes.Put(tb, 1, routing.Node{Name: "n1", Region: "here", State: routing.Ready})
-	cfg := Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, Deadline: time.Minute, MaxDeadline: time.Minute}
-	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry}
-	for _, option := range options {
-		option(&cfg, &deps)
-	}
-	var err error
-	n.Server, err = New(cfg, deps)
-	require.NoError(tb, err)
-	tb.Cleanup(n.counts.Close)
-	tb.Cleanup(n.Close)
-	return n
-}
 
 // BenchmarkButton measures the like button's three REST calls, with cached counts, and without a connection or a database.
 func BenchmarkButton(b *testing.B) {

@@ -16,7 +16,9 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/regions/internal/api"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
@@ -30,46 +32,9 @@ func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
 }
 
 // R59
-func TestForwardedWriteRaisesAlertForDatabaseFaultButNotForShortClientTimeout(t *testing.T) {
-	t.Parallel()
-	inFakeTime(t, func(t *testing.T) {
-		c := startCluster(t, oneRegion)
-		c.home.store.BeforeSet = func(ctx context.Context, set storage.Set) error {
-			switch set.Desired {
-			case storage.Like:
-				return testkit.Hang(ctx, set)
-			case storage.Dislike:
-				return storage.ErrOutcomeUnknown // a lost COMMIT
-			default:
-				return nil
-			}
-		}
-		send := func(reaction, seconds string) answer {
-			return c.front.rest(t, restCall{
-				Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"` + reaction + `"}`,
-				Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), "X-Server-Timeout": seconds},
-			})
-		}
-		require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")
-
-		requireProblem(t, send("LIKE", "0.85"), http.StatusServiceUnavailable, "outcome-unknown")
-		time.Sleep(time.Second)
-		require.Equal(t, 1, c.home.logs.FilterFieldKey("items").Len())
-		requireNoAlarm(t, c.front)
-		requireNoAlarm(t, c.home)
-
-		time.Sleep(10 * time.Second) // the forwarding node finds the home node healthy again
-		send("DISLIKE", "")
-		synctest.Wait()
-		require.NotEmpty(t, alertCodes(t, c.home))
-		require.NotEmpty(t, alertCodes(t, c.front))
-	})
-}
-
-// R59
 func TestSlowRequestBodyRaisesNoAlert(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
+	n := newIdleNode(t)
 	for _, r := range jsonRequests(setProcedure, "", rawRequest{method: http.MethodPut, target: "/v1/videos/cat/reaction"}) {
 		// This reader fails at once with a timeout. It simulates a client that needs longer to send its body than the
 		// server's read timeout of 35 s.
@@ -85,7 +50,7 @@ func TestSlowRequestBodyRaisesNoAlert(t *testing.T) {
 // R59
 func TestConsistencyTokenWithFutureTimeMakesNodeReadFromPrimary(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
+	n := newIdleNode(t)
 	n.store.Follower = &testkit.Follower{Lag: time.Second}
 	token := api.FormatConsistencyToken(time.Now().AddDate(100, 0, 0))
 	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
@@ -111,15 +76,15 @@ func TestMissedDeadlineRaisesAlertOnlyIfClientTimeoutWasLong(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inFakeTime(t, func(t *testing.T) {
-				n := startNode(t, "n1")
+			synctest.Test(t, func(t *testing.T) {
+				n := newIdleNode(t)
 				n.store.BeforeSet = testkit.Hang
 				n.store.BeforeCount = func(context.Context) error {
 					<-t.Context().Done()
 					return nil
 				}
 				send := func(r rawRequest, millis int) {
-					r.header.Set("Authorization", "Bearer "+mint(t, "alice"))
+					r.header.Set("Authorization", "Bearer "+mintClaims(t, auth.Claims{Subject: "alice"}))
 					r.header.Set("X-Server-Timeout", fmt.Sprint(float64(millis)/1000))
 					r.header.Set("Connect-Timeout-Ms", fmt.Sprint(millis))
 					r.header.Set("Grpc-Timeout", fmt.Sprint(millis, "m"))
@@ -133,7 +98,7 @@ func TestMissedDeadlineRaisesAlertOnlyIfClientTimeoutWasLong(t *testing.T) {
 				requireNoAlarm(t, n)
 
 				send(requests[0], 1500)
-				require.NotEmpty(t, alertCodes(t, n))
+				require.Regexp(t, alertCodes, n.metrics())
 				require.Equal(t, 1, n.logs.FilterLevelExact(zap.WarnLevel).Len())
 			})
 		})
@@ -147,8 +112,8 @@ func TestDemandForNewerCountsThanProjectionHasRaisesNoAlert(t *testing.T) {
 	for _, lag := range []time.Duration{2 * time.Second, time.Minute} { // a call waits only for the smaller lag
 		t.Run(lag.String(), func(t *testing.T) {
 			t.Parallel()
-			inFakeTime(t, func(t *testing.T) {
-				n := startNode(t, "n1")
+			synctest.Test(t, func(t *testing.T) {
+				n := newIdleNode(t)
 				n.store.ProjectionLag = lag
 				for _, path := range []string{"/v1/videos/cat/reaction-counts?", "/v1/reaction-counts:batchGet?videoIds=cat&"} {
 					for _, demand := range []string{"maxStaleness=0s", "consistencyToken=" + futureToken} {
@@ -159,8 +124,38 @@ func TestDemandForNewerCountsThanProjectionHasRaisesNoAlert(t *testing.T) {
 					}
 				}
 				requireNoAlarm(t, n)
-				require.Contains(t, page(t, n.url("/metrics")), `code="projection_lag"`)
+				require.Contains(t, n.metrics(), `code="projection_lag"`)
 			})
 		})
 	}
+}
+
+// R53
+func TestRequestIDIsInEveryKindOfErrorReply(t *testing.T) {
+	t.Parallel()
+	handler := newIdleNode(t).publicHTTP.Handler
+	contentType := func(name string) http.Header { return http.Header{"Content-Type": {name}} }
+	for name, r := range map[string]rawRequest{
+		"REST without a token":      {http.MethodGet, "/v1/videos/cat/reaction", "", http.Header{}},
+		"REST with an unknown path": {http.MethodGet, "/v1/nothing", "", http.Header{}},
+		"SSE without videos":        {http.MethodGet, "/v1/reaction-counts:watch", "", http.Header{}},
+		"page with a wrong method":  {http.MethodPut, "/healthz", "", http.Header{}},
+		"Connect without a token":   {http.MethodPost, setProcedure, "{}", contentType("application/json")},
+		"Connect with a wrong type": {http.MethodPost, setProcedure, "{}", contentType("text/plain")},
+		"gRPC without a token":      {http.MethodPost, setProcedure, testkit.GRPCFrame(0, ""), contentType("application/grpc")},
+		"gRPC with a broken frame":  {http.MethodPost, setProcedure, "x", contentType("application/grpc")},
+		"gRPC with an unknown path": {http.MethodPost, "/nothing", "", contentType("application/grpc")},
+	} {
+		w := r.serve(handler)
+		response := w.Result()
+		ids := append(response.Header.Values(rpc.RequestIDHeader), response.Trailer.Values(rpc.RequestIDHeader)...)
+		require.Len(t, ids, 1, name)
+		require.Regexp(t, "^[0-9a-f]{32}$", ids[0], name)
+		if response.Header.Get("Content-Type") == "application/problem+json" {
+			require.Contains(t, w.Body.String(), `"requestId":"`+ids[0], name)
+		}
+	}
+	w := rawRequest{http.MethodGet, "/v1/reaction-counts:batchGet?videoIds=cat", "", http.Header{}}.serve(handler)
+	require.Equal(t, http.StatusOK, w.Code)
+	require.Empty(t, w.Header().Values(rpc.RequestIDHeader), "a cache could serve this reply to other clients")
 }

@@ -13,7 +13,7 @@ import (
 
 func TestConfigValidateNamesInvalidSetting(t *testing.T) {
 	t.Parallel()
-	peers := peersConfig(t, testkit.NewCA(t))
+	peers := &PeersConfig{Listen: "127.0.0.1:0", ReadTLS: testkit.NewCA(t).TLS(t, PeerName)}
 	valid := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
 	require.NoError(t, valid.Validate())
 	for field, invalidate := range map[string]func(*Config){
@@ -42,7 +42,7 @@ func TestConfigValidateNamesInvalidSetting(t *testing.T) {
 
 func TestNewReportsAddressInUseAndMissingDeps(t *testing.T) {
 	t.Parallel()
-	taken := startNode(t, "n1")
+	taken := newIdleNode(t)
 	cfg := Config{Node: "n2", Region: "here", Listen: taken.PublicAddr(), Auth: auth.Config{Secret: testSecret}}
 	_, err := New(cfg, Deps{Store: taken.store, Routes: taken.routes, Clock: taken.store.Clock})
 	require.ErrorContains(t, err, "Listen ")

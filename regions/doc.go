@@ -26,6 +26,7 @@
 // Outside the table, package verify compares shown and stored counts, and web embeds the browser client. internal/guard
 // lists the checks that tests can switch off, and internal/testkit has the fakes.
 //
+// Package nodetest tests running nodes.
 // A mark such as "R12" in a test's comment names a row of e2e/REQUIREMENTS.md.
 //
 // # Where a change belongs

@@ -8,10 +8,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -19,7 +22,11 @@ import (
 func TestGuestsLeaveRoomForSignedInUser(t *testing.T) {
 	t.Parallel()
 	const latency = 400 * time.Millisecond
-	page := `{"videoIds":["@-` + strings.Join(inventedIDs(0), `","@-`) + `"]}` // each client replaces the @
+	ids := make([]string, rpc.MaxBatch)
+	for i := range ids {
+		ids[i] = fmt.Sprintf(`"@-%d"`, i) // each client replaces the @
+	}
+	page := `{"videoIds":[` + strings.Join(ids, ",") + `]}`
 
 	for name, test := range map[string]struct {
 		method, target, body string
@@ -32,8 +39,8 @@ func TestGuestsLeaveRoomForSignedInUser(t *testing.T) {
 		"own reactions": {http.MethodPost, "/v1/reactions:batchGet", page, 150, 50},
 		"counts":        {http.MethodPost, "/v1/reaction-counts:batchGet", page, 150, 8},
 	} {
-		inFakeTime(t, func(t *testing.T) {
-			n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+		synctest.Test(t, func(t *testing.T) {
+			n := newIdleNode(t, func(cfg *Config, _ *Deps) {
 				cfg.Auth.Visitors = true
 				cfg.Limits.Erasures = 10
 			})
@@ -69,7 +76,7 @@ func TestGuestsLeaveRoomForSignedInUser(t *testing.T) {
 			time.Sleep(latency / 4)
 
 			began := time.Now()
-			served := succeeds(test.guests, mint(t, "ann"))
+			served := succeeds(test.guests, mintClaims(t, auth.Claims{Subject: "ann"}))
 			requireGuard(t, served && time.Since(began) <= 2*latency, name)
 
 			guests.Wait()

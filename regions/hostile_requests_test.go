@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io"
 	"iter"
@@ -12,7 +13,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"likewise/proto/openapi"
 	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/testkit"
 )
 
 // This file builds the requests for hostile_test.go.
@@ -24,9 +29,19 @@ type endpoint struct{ procedure, method, path string }
 func allEndpoints(tb testing.TB) []endpoint {
 	tb.Helper()
 	endpoints := []endpoint{{"/grpc.health.v1.Health/Check", http.MethodGet, "/healthz"}}
-	for _, op := range readOpenAPI(tb).operations() {
-		procedure := "/likewise.v1." + strings.Replace(strings.TrimSuffix(op.OperationID, "ByQuery"), "_", "/", 1)
-		endpoints = append(endpoints, endpoint{procedure, op.method, op.path})
+
+	var document struct {
+		Paths map[string]map[string]struct{ OperationID string }
+	}
+	require.NoError(tb, json.Unmarshal(openapi.JSON, &document))
+	delete(document.Paths, "/v1/visitors") // no RPC serves this path
+
+	withIDs := strings.NewReplacer("{videoId}", "cat", "{userId}", "bob")
+	for path, operations := range document.Paths {
+		for method, op := range operations {
+			procedure := "/likewise.v1." + strings.Replace(strings.TrimSuffix(op.OperationID, "ByQuery"), "_", "/", 1)
+			endpoints = append(endpoints, endpoint{procedure, strings.ToUpper(method), withIDs.Replace(path)})
+		}
 	}
 	return endpoints
 }
@@ -71,7 +86,7 @@ func (p payload) request(to endpoint, protocol string) rawRequest {
 		r.method, r.body = http.MethodGet, ""
 		r.target += fmt.Sprintf("?base64=1&encoding=%s&compression=%s&message=%s", p.codec, encoding, base64.RawURLEncoding.EncodeToString([]byte(p.data)))
 	default:
-		r.body = grpcFrame(flags, p.data)
+		r.body = testkit.GRPCFrame(flags, p.data)
 		r.header = http.Header{"Content-Type": {"application/" + strings.ToLower(protocol) + "+" + p.codec}, "Grpc-Encoding": {encoding}}
 	}
 	return r
@@ -130,7 +145,7 @@ func hostileEdits(size int) map[string]func(*rawRequest) {
 			r.header.Set("Authorization", "Bearer "+base64.RawURLEncoding.EncodeToString([]byte(header))+".e30.AAAA")
 		},
 		"second frame":  func(r *rawRequest) { r.body += r.body },
-		"trailer frame": func(r *rawRequest) { r.body += grpcFrame(0x80, fill("\x01", size/4)) },
+		"trailer frame": func(r *rawRequest) { r.body += testkit.GRPCFrame(0x80, fill("\x01", size/4)) },
 	}
 	for _, name := range []string{"connect", "compression"} {
 		edits["parameter "+name] = query("encoding=json&message=&" + name + "=" + fill("<", size))

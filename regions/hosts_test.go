@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/regions/internal/testkit"
 )
 
 // refusesHost reports whether a handler refuses a request because of its Host header.
@@ -20,8 +22,11 @@ func refusesHost(handler http.Handler, host string) bool {
 // R57
 func TestHostCheckRefusesUnknownNames(t *testing.T) {
 	t.Parallel()
-	normal := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.AllowedHosts = []string{"Ops.example"} })
-	development := startNode(t, "n2", func(cfg *Config, _ *Deps) {
+	normal := newIdleNode(t, func(cfg *Config, _ *Deps) {
+		cfg.HTTP.AllowedHosts = []string{"Ops.example"}
+		cfg.OpsListener = testkit.NewNetwork(t).Listen("n1")
+	})
+	development := newIdleNode(t, func(cfg *Config, _ *Deps) {
 		cfg.HTTP = HTTPConfig{AllowedHosts: []string{"ops.example"}, CheckPublicHost: true}
 	})
 	for host, refused := range map[string]bool{

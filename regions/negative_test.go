@@ -1,4 +1,4 @@
-//go:build unguarded && faults
+//go:build unguarded
 
 package regions
 
@@ -8,27 +8,23 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls proves that the listed tests can detect a defect. It runs each test with one guard (a safety
+// TestWithoutGuards proves that the listed tests can detect a defect. It runs each test with one guard (a safety
 // check in the node) switched off. The condition that the test passes to [requireGuard] must then be false.
-func TestNegativeControls(t *testing.T) {
-	controls := map[string]struct {
-		off  []*bool
-		test func(*testing.T)
+func TestWithoutGuards(t *testing.T) {
+	guarded = false
+	defer func() { guarded = true }()
+
+	for name, control := range map[string]struct {
+		guard *bool
+		test  func(*testing.T)
 	}{
-		"errors that grow with the request":           {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
-		"idle connections closed without notice":      {[]*bool{&guard.Parting}, TestDrainUnderLoadFailsNoCall},
-		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
-		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestRouteWithPercentEncodedNameIsNotFound},
-		"guests without a bound":                      {[]*bool{&guard.SignedInShare}, TestGuestsLeaveRoomForSignedInUser},
-		"unfinished requests without a budget":        {[]*bool{&guard.RequestMemory}, TestSlowClientsLoseTheirOldestConnections},
-		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
-		"the development secret behind a proxy":       {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
-		"sampling forced without a token":             {[]*bool{&guard.TraceToken}, TestTraceparentNeedsTokenOfAnAccount},
-	}
-	for name, c := range controls {
+		"errors that grow with the request": {&guard.SmallErrors, TestErrorSizeIsIndependentOfRequestSize},
+		"guests without a bound":            {&guard.SignedInShare, TestGuestsLeaveRoomForSignedInUser},
+	} {
 		t.Run(name, func(t *testing.T) {
-			switchOff(t, c.off...)
-			t.Run("is noticed", c.test) // a parallel subtest also ends before the cleanup restores the guards
+			*control.guard = false
+			t.Cleanup(func() { *control.guard = true })
+			t.Run("is noticed", control.test) // a parallel subtest also ends before the cleanup restores the guard
 		})
 	}
 }

@@ -1,5 +1,0 @@
-//go:build !unguarded
-
-package regions
-
-const guarded = true
