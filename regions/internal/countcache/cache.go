@@ -74,6 +74,7 @@ func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Re
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
+
 	entries, err := otter.New(&otter.Options[storage.VideoID, *entry]{
 		MaximumSize:      cfg.Videos,
 		OnAtomicDeletion: func(event otter.DeletionEvent[storage.VideoID, *entry]) { event.Value.evicted.Store(true) },
@@ -81,6 +82,7 @@ func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Re
 	if err != nil {
 		return nil, fmt.Errorf("create the count cache: %w", err)
 	}
+
 	return &Cache{
 		cfg:      cfg,
 		store:    store,
@@ -102,6 +104,7 @@ func (c *Cache) Close() {
 	c.dispatchLocked(c.follower)
 	c.dispatchLocked(c.primary)
 	c.mu.Unlock()
+
 	c.queries.Wait()
 }
 
@@ -110,16 +113,19 @@ func (c *Cache) Close() {
 // context.Cause(ctx) instead.
 func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Counts, error) {
 	req := c.newRequest(f)
+
 	r := c.readCache(req, video)
 	if r.needsRefresh(req) {
 		c.refresh(r.entry)
 	}
+
 	if r.needsLoad() || r.needsProjection(req) {
 		reads := []read{r} // allocated in this branch, so that a cache hit allocates nothing
 		c.fetch(ctx, req, reads)
 		c.awaitProjection(ctx, req, reads)
 		r = reads[0]
 	}
+
 	return c.reply(req, &r, c.clock.Now())
 }
 
@@ -127,23 +133,29 @@ func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Co
 // that are not cached share one query on each source.
 func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshness) []Result {
 	req := c.newRequest(f)
+
 	reads := make([]read, len(videos))
 	due := make([]*entry, 0, len(videos))
 	for i, video := range videos {
-		if reads[i] = c.readCache(req, video); reads[i].needsRefresh(req) {
+		reads[i] = c.readCache(req, video)
+		if reads[i].needsRefresh(req) {
 			due = append(due, reads[i].entry)
 		}
 	}
 	loads := c.refresh(due...)
+
 	c.fetch(ctx, req, reads)
 	if f.Refresh == RefreshAndWait {
 		awaitRefresh(ctx, req, loads, reads)
 	}
 	c.awaitProjection(ctx, req, reads)
-	results, now := make([]Result, len(videos)), c.clock.Now()
+
+	now := c.clock.Now()
+	results := make([]Result, len(videos))
 	for i := range reads {
 		results[i].Counts, results[i].Err = c.reply(req, &reads[i], now)
 	}
+
 	return results
 }
 
@@ -154,21 +166,25 @@ func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {
 	for _, video := range videos {
 		var r read
 		if e, ok := c.lookup(storage.VideoID(video)); ok {
-			r.entry, r.view = e, e.view()
+			r.entry = e
+			r.view = e.view()
 			r.answer = c.answerFromCache(req, r.view)
 		}
+
 		if r.needsLoad() {
 			misses++
 		} else if r.needsRefresh(req) && !r.entry.isLoading() {
 			refreshes++
 		}
 	}
+
 	return misses, refreshes
 }
 
 // Prefetch starts a background load of a video, unless the cached counts are fresh enough for a default read.
 func (c *Cache) Prefetch(video storage.VideoID) {
-	if e := c.entry(video); !c.newRequest(Freshness{}).isMetBy(e.view()) {
+	e := c.entry(video)
+	if !c.newRequest(Freshness{}).isMetBy(e.view()) {
 		c.loadInBackground(e)
 	}
 }
@@ -200,6 +216,7 @@ func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
 		return Counts{}, r.err
 	}
+
 	if r.answer == answerHit && !req.Strict && req.After.IsZero() {
 		c.metrics.defaultHits[r.view.Source].Inc()
 	} else {
@@ -209,6 +226,7 @@ func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 	if r.view.saturated {
 		c.metrics.saturated.Inc()
 	}
+
 	if r.view.deleted() {
 		return Counts{}, &storage.VideoDeletedError{}
 	}
@@ -221,6 +239,7 @@ func (c *Cache) lookup(video storage.VideoID) (*entry, bool) {
 	if e, ok := c.entries.GetIfPresent(video); ok {
 		return e, true
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, ok := c.pinned[video]
@@ -233,6 +252,7 @@ func (c *Cache) entry(video storage.VideoID) *entry {
 	if e, ok := c.lookup(video); ok && e.identity == c.store.Identity() {
 		return e
 	}
+
 	video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
 	e, _ := c.entries.Compute(video, func(e *entry, found bool) (*entry, otter.ComputeOp) {
 		if identity := c.store.Identity(); !found || e.identity != identity {

@@ -86,7 +86,9 @@ func (e *entry) isLoading() bool {
 func (e *entry) invalidate() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.current.freshAt, e.current.invalidatedAt = time.Time{}, time.Now()
+
+	e.current.freshAt = time.Time{}
+	e.current.invalidatedAt = time.Now()
 }
 
 // push stores the counter shard that a write has updated, and returns the resulting counts. It ignores the shard if
@@ -115,16 +117,21 @@ func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
 func (e *entry) startLoad(from storage.Source) (l *load, isNew bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if isNew = e.loads[from] == nil; isNew {
-		e.loads[from] = &load{entry: e, source: from, started: time.Now(), done: make(chan struct{})}
+
+	if unfinished := e.loads[from]; unfinished != nil {
+		return unfinished, false
 	}
-	return e.loads[from], isNew
+
+	l = &load{entry: e, source: from, started: time.Now(), done: make(chan struct{})}
+	e.loads[from] = l
+	return l, true
 }
 
 // fail ends a load with an error. The entry keeps its counts, and does not cache the error.
 func (e *entry) fail(l *load, err error, refreshAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	l.err = err
 	e.endLoadLocked(l, refreshAt)
 }
@@ -134,7 +141,9 @@ func (e *entry) fail(l *load, err error, refreshAt time.Time) {
 func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	l.fromPrimary = result.Source == storage.Primary
+
 	// The result is the entry's newest snapshot if it has the latest timestamp. Timestamps mislead after the
 	// database's clock is set back. So a result from the primary also counts as the newest, unless another load
 	// delivered a snapshot to the entry in the meantime (l.overlapped).
@@ -145,6 +154,7 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	} else {
 		e.mergeOlderLocked(result)
 	}
+
 	e.sumLocked()
 	e.endLoadLocked(l, refreshAt)
 }
@@ -160,13 +170,17 @@ func (e *entry) endLoadLocked(l *load, refreshAt time.Time) {
 func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
 	v := &e.current
 	if v.snapshotTime.Sub(result.SnapshotTime()) > maxClockSkew {
-		v.snapshotTime, v.AsOf = time.Time{}, time.Time{}
+		v.snapshotTime = time.Time{}
+		v.AsOf = time.Time{}
 	}
+
 	v.snapshotTime = later(v.snapshotTime, result.SnapshotTime())
 	v.AsOf = later(v.AsOf, result.AsOf)
 	v.freshAt = later(v.freshAt, freshAt)
-	v.Source, v.state = result.Source, result.Video
+	v.Source = result.Source
+	v.state = result.Video
 	v.Disabled = result.Video == storage.VideoDisabled
+
 	for _, l := range e.loads {
 		if l != nil {
 			l.overlapped = true
@@ -181,10 +195,12 @@ func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
 	var found [storage.Slots]bool
 	for _, shard := range result.Shards {
 		found[shard.Slot] = true
-		if cached := e.mergeShardLocked(shard, snapshotTime); cached.Rev == shard.Rev {
+		cached := e.mergeShardLocked(shard, snapshotTime)
+		if cached.Rev == shard.Rev {
 			cached.CounterShard = shard // an operator may have corrected the shard by SQL, without a new rev
 		}
 	}
+
 	e.shards = slices.DeleteFunc(e.shards, func(s cachedShard) bool {
 		mayBeNewer := s.arrivedDuring[l.source] == l || !snapshotTime.After(s.seenAt) || writtenSince(s.CounterShard, snapshotTime)
 		keep := found[s.Slot] || mayBeNewer && guard.Pushes
@@ -215,8 +231,10 @@ func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *
 		e.shards = append(e.shards, cachedShard{CounterShard: shard, seenAt: seenAt, arrivedDuring: e.loads})
 		return &e.shards[len(e.shards)-1]
 	}
+
 	if shard.Rev > cached.Rev || !guard.Rev {
-		cached.CounterShard, cached.arrivedDuring = shard, e.loads
+		cached.CounterShard = shard
+		cached.arrivedDuring = e.loads
 	}
 	cached.seenAt = later(cached.seenAt, seenAt)
 	return cached

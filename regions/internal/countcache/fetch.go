@@ -42,18 +42,22 @@ func (c *Cache) fetch(ctx context.Context, req request, reads []read) {
 	if len(misses) == 0 {
 		return
 	}
+
 	first, second := c.chooseSources(req)
 	c.probe(first, misses[0].entry)
+
 	f := fetcher{cache: c, req: req, staleDeadline: time.Now().Add(timeShare(ctx, 0.8, maxStaleWait))}
 	if first == c.follower {
 		f.followerDeadline = time.Now().Add(timeShare(ctx, 0.5, c.cfg.LoadTimeout))
 	}
+
 	for _, s := range []*source{first, second} {
 		if s != nil && ctx.Err() == nil {
 			f.loadFrom(ctx, s, misses)
 			misses = selectReads(reads, (*read).needsLoad)
 		}
 	}
+
 	for _, r := range misses {
 		f.fallBack(ctx, r)
 	}
@@ -78,7 +82,8 @@ func (f *fetcher) loadFrom(ctx context.Context, s *source, reads []*read) {
 
 		var retries []*read
 		for i, l := range loads {
-			if f.await(ctx, s, l, reads[i]) {
+			retry := f.await(ctx, s, l, reads[i])
+			if retry {
 				retries = append(retries, reads[i])
 			}
 		}
@@ -90,25 +95,32 @@ func (f *fetcher) loadFrom(ctx context.Context, s *source, reads []*read) {
 // answer. retry is true if the caller should load the video from s again.
 func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry bool) {
 	waitErr := l.wait(ctx, f.deadline(s, r))
+
+	// After a restart or restore of the database, the entry is obsolete, however the wait has ended.
 	if r.entry.identity != f.cache.store.Identity() {
-		r.entry, r.err = f.cache.entry(r.entry.video), cmp.Or(waitErr, errIdentityChanged)
+		r.entry = f.cache.entry(r.entry.video)
+		r.err = cmp.Or(waitErr, errIdentityChanged)
 		return waitErr == nil
 	}
+
 	v := r.entry.view()
 	// strong means that the entry is known to include every write acknowledged before the call arrived. A primary
 	// load that started after the arrival normally ensures that. The check of v.freshAt covers the exception: after
 	// the database's clock is set back, the entry may treat that load as old and skip some of its shards.
 	strong := waitErr == nil && l.isStrongSince(f.req.arrived) && !v.freshAt.Before(f.req.arrived)
 	if f.req.isMetBy(v) || strong && v.valid() {
-		r.answer, r.view = answerMiss, v
+		r.answer = answerMiss
+		r.view = v
 		return false
 	}
+
 	if waitErr != nil {
 		r.err = waitErr
 		return false
 	}
+
 	r.err = cmp.Or(l.err, r.err)
-	joined := l.started.Before(f.req.arrived)
+	joined := l.started.Before(f.req.arrived) // the call shared a query that was already running
 	if s == f.cache.follower {
 		return joined && f.cache.followerMeets(f.req) // a newer load from the follower can be fresh enough
 	}
@@ -130,9 +142,11 @@ func (f *fetcher) deadline(s *source, r *read) time.Time {
 // fallBack answers a read that got no fresh counts: with stale counts, or else with an error.
 func (f *fetcher) fallBack(ctx context.Context, r *read) {
 	if v := r.entry.view(); f.req.acceptsStale(v) {
-		r.answer, r.view = answerStale, v
+		r.answer = answerStale
+		r.view = v
 		return
 	}
+
 	r.answer = answerError
 	ctxErr := context.Cause(ctx)
 	if err := cmp.Or(r.err, ctxErr, errTooOld); errors.Is(err, ctxErr) {

@@ -70,6 +70,7 @@ func (r request) isMetBy(v view) bool {
 	if r.Strict {
 		return r.isWithin(v, r.MaxStaleness)
 	}
+
 	// With asynchronous counting, writes reach the counter shards after a delay (lag), which adds to the age of the
 	// counts. So subtract lag from the allowed age. Skip that if lag is 3/4 of MaxAge or more: the remaining age
 	// would be so short that nearly every call would query the database.

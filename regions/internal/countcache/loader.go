@@ -57,10 +57,12 @@ func (l *load) wait(ctx context.Context, deadline time.Time) error {
 		return nil
 	default:
 	}
+
 	var timeout <-chan time.Time
 	if !deadline.IsZero() {
 		timeout = time.After(time.Until(deadline))
 	}
+
 	select {
 	case <-l.done:
 		return nil
@@ -79,6 +81,7 @@ func (l *load) isStrongSince(t time.Time) bool { return l.fromPrimary && !l.star
 func (c *Cache) load(s *source, entries ...*entry) []*load {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	queued := len(s.queue)
 	loads := make([]*load, len(entries))
 	for i, e := range entries {
@@ -89,6 +92,7 @@ func (c *Cache) load(s *source, entries ...*entry) []*load {
 		}
 		loads[i] = l
 	}
+
 	if len(s.queue) > queued {
 		c.dispatchLocked(s)
 	}
@@ -102,23 +106,27 @@ func (c *Cache) dispatchLocked(s *source) {
 		c.failQueuedLocked(s, len(s.queue), storage.ErrClosing)
 	}
 	c.failQueuedLocked(s, s.expired(), errLoadTimeout)
+
 	if len(s.queue) == 0 || s.inFlight == maxQueries {
 		return // the end of a query dispatches again
 	}
+
 	if s.untilNextQuery() <= 0 {
 		c.startQueryLocked(s)
 	}
-	switch {
-	case len(s.queue) == 0:
-	case s.timer != nil:
-		s.timer.Reset(s.untilNextQuery())
-	default:
-		s.timer = time.AfterFunc(s.untilNextQuery(), func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.dispatchLocked(s)
-		})
+	if len(s.queue) == 0 {
+		return
 	}
+
+	if s.timer != nil {
+		s.timer.Reset(s.untilNextQuery())
+		return
+	}
+	s.timer = time.AfterFunc(s.untilNextQuery(), func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.dispatchLocked(s)
+	})
 }
 
 // untilNextQuery returns how long the queued loads must still wait for their query. The wait is longer after a slow
@@ -171,6 +179,7 @@ func (s *source) prioritize() {
 			others = append(others, l)
 		}
 	}
+
 	s.queue = slices.Insert(others, 0, urgent...)
 }
 
@@ -178,14 +187,19 @@ func (s *source) prioritize() {
 func (c *Cache) startQueryLocked(s *source) {
 	s.prioritize()
 
-	n, started := min(len(s.queue), maxBatch), time.Now()
-	batch := slices.Clone(s.queue[:n])
-	s.queue = slices.Delete(s.queue, 0, n)
+	size := min(len(s.queue), maxBatch)
+	batch := slices.Clone(s.queue[:size])
+	s.queue = slices.Delete(s.queue, 0, size)
+
+	started := time.Now()
 	s.inFlight++
-	s.lastStart, s.lastSize = started, n
+	s.lastStart = started
+	s.lastSize = size
+
 	for _, l := range batch {
 		l.started = started
 	}
+
 	c.queries.Go(func() { c.runQuery(s, batch, started) })
 }
 
@@ -199,9 +213,11 @@ func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if err != nil {
 		c.recordFailureLocked(s, err)
 	}
+
 	for i, l := range batch {
 		switch e := l.entry; {
 		case err != nil:
@@ -210,12 +226,14 @@ func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
 			e.fail(l, errIdentityChanged, c.nextRefresh())
 		default:
 			e.finish(l, results[i], freshAt, c.nextRefresh())
-			if e.evicted.Swap(false) {
+			wasEvicted := e.evicted.Swap(false)
+			if wasEvicted {
 				c.entries.SetIfAbsent(e.video, e)
 			}
 		}
 		c.unpinLocked(l.entry)
 	}
+
 	s.inFlight--
 	s.lastDuration = time.Since(started)
 	c.dispatchLocked(s)
@@ -229,12 +247,15 @@ func (c *Cache) query(s *source, batch []*load) (results []storage.CountShards, 
 			err = fmt.Errorf("%w: %v\n%s", errPanicked, reason, debug.Stack())
 		}
 	}()
+
 	ctx, cancel := context.WithTimeoutCause(context.Background(), s.timeout, errLoadTimeout) //nolint:forbidigo // no caller owns the query
 	defer cancel()
+
 	if len(batch) == 1 {
 		result, err := c.store.CountShards(ctx, s.id, batch[0].entry.video)
 		return []storage.CountShards{result}, err
 	}
+
 	videos := make([]storage.VideoID, len(batch))
 	for i, l := range batch {
 		videos[i] = l.entry.video

@@ -34,7 +34,8 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		reads: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_counts_total",
-			Help: "Count reads by answer (hit, miss, stale, error), by source (follower, primary) and by the caller's bound (default, age, token). " +
+			Help: "Count reads by answer (hit, miss, stale, error), by source (follower, primary) " +
+				"and by the caller's bound (default, age, token). " +
 				"Many misses: the cache is too small. Many reads from the primary: the follower is down, or lags more than callers allow.",
 		}, []string{"answer", "source", "bound"}),
 		queries: factory.NewCounterVec(prometheus.CounterOpts{
@@ -52,9 +53,11 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 		}, []string{"source"}),
 		saturated: factory.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_regions_counts_saturated_total",
-			Help: "Counts returned as 2^63-1 because the sum of the counter shards overflowed. Any increase means a corrupt counter shard: verify the video.",
+			Help: "Counts returned as 2^63-1 because the sum of the counter shards overflowed. " +
+				"Any increase means a corrupt counter shard: verify the video.",
 		}),
 	}
+
 	for _, source := range []storage.Source{storage.Follower, storage.Primary} {
 		m.defaultHits[source] = m.reads.WithLabelValues(string(answerHit), source.String(), Freshness{}.label())
 		m.ages[source] = m.age.WithLabelValues(source.String())

@@ -8,10 +8,10 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls proves that each safety check (guard) is needed. It switches one guard off, and runs a
+// TestWithoutGuards proves that each safety check (guard) is needed. It switches one guard off, and runs a
 // test that depends on the guard. That test must then observe the wrong behavior that the guard normally
 // prevents.
-func TestNegativeControls(t *testing.T) {
+func TestWithoutGuards(t *testing.T) {
 	for name, tc := range map[string]struct {
 		guard *bool
 		test  func(*testing.T)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"likewise/storage"
@@ -37,35 +36,43 @@ func (c *Cache) awaitProjection(ctx context.Context, req request, reads []read) 
 	if len(waiting) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, timeShare(ctx, 0.8, 2*maxProjectionLag), ErrProjectionLag)
 	defer cancel()
+
+	// The request needs every write up to target, a time on the database's clock.
 	target := req.After
 	if req.Strict {
-		target = later(target, c.clock.Now().Add(-time.Since(req.arrived)).Add(-req.MaxStaleness))
+		arrived := c.clock.Now().Add(-time.Since(req.arrived))
+		target = later(target, arrived.Add(-req.MaxStaleness))
 	}
-	var err error
+
+	var loadErr error
 	for polls := 0; ; polls++ {
-		waiting = slices.DeleteFunc(waiting, func(r *read) bool {
-			// Stop waiting once the counts include all writes up to target, the time that the request demands. Also
-			// stop once they include all writes up to the call's first snapshot (r.view.snapshotTime). That second
-			// test keeps a consistency token with a future time from blocking the call until its timeout.
+		var behind []*read
+		for _, r := range waiting {
+			// Stop waiting once the counts include all writes up to target, or up to the call's first snapshot.
+			// The second test keeps a consistency token with a future time from blocking the call until its timeout.
 			switch v := r.entry.view(); {
 			case v.valid() && (v.AsOf.After(target) || !v.AsOf.Before(r.view.snapshotTime)):
 				r.view = v
-			case err != nil || polls > 0 && v.projectionLag() > maxProjectionLag:
-				r.answer, r.err = answerError, &StaleError{Cause: cmp.Or(err, ErrProjectionLag)}
+			case loadErr != nil || polls > 0 && v.projectionLag() > maxProjectionLag:
+				r.answer = answerError
+				r.err = &StaleError{Cause: cmp.Or(loadErr, ErrProjectionLag)}
 			default:
-				return false
+				behind = append(behind, r)
 			}
-			return true
-		})
+		}
+
+		waiting = behind
 		if len(waiting) == 0 {
 			return
 		}
+
 		if polls > 0 { // all calls wake at the same moments, so that they share their loads
 			storage.Sleep(ctx, projectionPoll-time.Since(c.created)%projectionPoll)
 		}
-		err = c.reload(ctx, waiting)
+		loadErr = c.reload(ctx, waiting)
 	}
 }
 
@@ -74,6 +81,7 @@ func (c *Cache) reload(ctx context.Context, reads []*read) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	var firstErr error
 	for _, l := range c.load(c.primary, entriesOf(reads)...) {
 		if err := l.wait(ctx, time.Time{}); err != nil {

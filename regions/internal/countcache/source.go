@@ -43,6 +43,7 @@ func (c *Cache) recordSuccess(s *source, result storage.CountShards, started tim
 		lag = max(0, now.Add(-time.Since(started)).Sub(result.SnapshotTime()))
 		freshAt = started.Add(-lag)
 	}
+
 	s.lag.Store(int64(lag))
 	s.down.Store(false)
 	c.metrics.queries.WithLabelValues(s.id.String(), "ok").Inc()
@@ -64,6 +65,7 @@ func (c *Cache) refresh(due ...*entry) []*load {
 	if len(due) == 0 {
 		return nil
 	}
+
 	c.metrics.refreshes.Add(float64(len(due)))
 	return c.loadInBackground(due...)
 }
@@ -72,10 +74,11 @@ func (c *Cache) refresh(due ...*entry) []*load {
 // arrival. It then gives each read that was a cache hit the latest cached counts of its video.
 func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read) {
 	for _, l := range loads {
-		if l.wait(ctx, req.arrived.Add(maxRefreshWait)) != nil {
+		if err := l.wait(ctx, req.arrived.Add(maxRefreshWait)); err != nil {
 			break
 		}
 	}
+
 	for _, r := range selectReads(reads, func(r *read) bool { return r.answer == answerHit }) {
 		if v := r.entry.view(); req.isMetBy(v) {
 			r.view = v
@@ -90,6 +93,7 @@ func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
 	if !first.down.Load() {
 		loads = c.load(first, entries...)
 	}
+
 	c.probe(first, entries[0])
 	return loads
 }
@@ -100,7 +104,12 @@ func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
 func (c *Cache) probe(first *source, e *entry) {
 	for _, s := range []*source{c.follower, c.primary} {
 		avoided := s.down.Load() || s == c.follower && s != first
-		if avoided && c.reserveProbe(s) {
+		if !avoided {
+			continue
+		}
+
+		reserved := c.reserveProbe(s)
+		if reserved {
 			c.load(s, e)
 		}
 	}
@@ -110,9 +119,11 @@ func (c *Cache) probe(first *source, e *entry) {
 func (c *Cache) reserveProbe(s *source) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if time.Now().Before(s.nextProbe) {
 		return false
 	}
+
 	s.nextProbe = c.nextRefresh()
 	return true
 }

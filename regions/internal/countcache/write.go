@@ -14,6 +14,7 @@ func (c *Cache) ApplyWrite(video storage.VideoID, write storage.Result) {
 	if write.Shard == nil {
 		return
 	}
+
 	if e, ok := c.lookup(video); ok && e.identity == write.Identity {
 		e.push(*write.Shard, write.CommittedAt)
 	}
@@ -23,6 +24,7 @@ func (c *Cache) ApplyWrite(video storage.VideoID, write storage.Result) {
 // is deleted, or if no such counts are available within Config.ReplyTimeout.
 func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write storage.Result) (counts Counts, ok bool) {
 	c.ApplyWrite(video, write)
+
 	// shardLost means that the write changed a counter shard (Version > 0), but its result has neither the shard nor
 	// counts. That happens if the write succeeded although COMMIT returned an error. Only a database read after the
 	// write can then give counts that include the write.
@@ -31,6 +33,7 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 		r, ok := c.readForWrite(ctx, video, write, Freshness{Strict: true, After: write.CommittedAt})
 		return r.view.Counts, ok && (r.view.projectionLag() == 0 || r.view.AsOf.After(write.CommittedAt))
 	}
+
 	r, ok := c.readForWrite(ctx, video, write, Freshness{})
 	switch {
 	case !ok:
@@ -43,8 +46,13 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 	case write.Counts != nil:
 		// With asynchronous counting, the write's result carries the counts. Report an AsOf no later than the cached
 		// AsOf. Otherwise the client's next read from this cache could show an earlier AsOf than this reply.
-		own, asOf := write.Counts, earlier(write.Counts.AsOf, r.view.AsOf)
-		return Counts{Likes: own.Likes, Dislikes: own.Dislikes, AsOf: asOf, Source: storage.Primary, Disabled: r.view.Disabled}, true
+		return Counts{
+			Likes:    write.Counts.Likes,
+			Dislikes: write.Counts.Dislikes,
+			AsOf:     earlier(write.Counts.AsOf, r.view.AsOf),
+			Source:   storage.Primary,
+			Disabled: r.view.Disabled,
+		}, true
 	default:
 		return r.view.Counts, true
 	}
@@ -54,13 +62,16 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 // ok is false unless the read has counts from the database that committed the write.
 func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write storage.Result, f Freshness) (r read, ok bool) {
 	req := c.newRequest(f)
-	if r = c.readCache(req, video); r.needsLoad() {
+	r = c.readCache(req, video)
+	if r.needsLoad() {
 		ctx, cancel := context.WithTimeout(ctx, c.cfg.ReplyTimeout)
 		defer cancel()
+
 		reads := []read{r}
 		c.fetch(ctx, req, reads)
 		r = reads[0]
 	}
+
 	_, err := c.reply(req, &r, c.clock.Now())
 	return r, err == nil && r.entry.identity == write.Identity
 }
@@ -73,6 +84,7 @@ func (c *Cache) Invalidate(video storage.VideoID, committedAt time.Time) {
 	// follower's snapshot from this estimate. With an estimate that is too early, the cache could accept a snapshot
 	// from before the state change as fresh.
 	c.clock.Observe(committedAt)
+
 	e := c.entry(video)
 	e.invalidate()
 	c.load(c.primary, e)

@@ -29,8 +29,10 @@ type connKey struct{}
 // http.Server.ConnContext.
 func (s *connSet) add(ctx context.Context, netConn net.Conn) context.Context {
 	c := &conn{Conn: netConn, useTLS: s.useTLS}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.conns == nil {
 		s.conns = make(map[net.Conn]*conn)
 	}
@@ -46,6 +48,7 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 		delete(s.conns, netConn)
 	}
 	s.mu.Unlock()
+
 	switch {
 	case c == nil: // HTTP/2 can report a state after the connection has closed
 	case state == http.StateActive:
@@ -55,9 +58,11 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 		// between the two steps and skip the connection as busy. The connection would then never get its final
 		// response.
 		c.markIdle()
+
 		s.mu.Lock()
 		response := s.finalResponse
 		s.mu.Unlock()
+
 		if response != nil {
 			c.finishIfIdle(response)
 		}
@@ -69,6 +74,7 @@ func (s *connSet) closeIdle(finalResponse []byte) {
 	s.mu.Lock()
 	s.finalResponse = finalResponse
 	s.mu.Unlock()
+
 	for _, c := range s.all() {
 		c.finishIfIdle(finalResponse)
 	}
@@ -136,6 +142,7 @@ func (c *conn) markIdle() {
 func (c *conn) startRequest(r *http.Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.http1 = r.ProtoMajor == 1
 	return c.state != finished
 }
@@ -159,6 +166,7 @@ func (c *conn) closeIfUnused() {
 func (c *conn) finishIfIdle(finalResponse []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.state == busy || c.state == finished {
 		return
 	}
@@ -166,7 +174,9 @@ func (c *conn) finishIfIdle(finalResponse []byte) {
 		_ = c.Close() // a write would block until the TLS handshake ends
 		return
 	}
+
 	c.state = finished
+
 	// Errors from the next calls are ignored: they mean that the client has closed the connection.
 	_ = c.SetWriteDeadline(time.Now().Add(finalResponseTimeout))
 	_, err := c.Write(finalResponse)

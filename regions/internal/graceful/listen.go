@@ -18,11 +18,13 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	if _, port, err := net.SplitHostPort(addr); err == nil && (port == "" || port == "0") {
 		return config.Listen(ctx, "tcp", addr)
 	}
+
 	config.Control = dropSYN
 	listener, err := config.Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := reserve(listener); err != nil {
 		return nil, errors.Join(fmt.Errorf("reserve %s: %w", addr, err), listener.Close())
 	}

@@ -58,6 +58,7 @@ func attachSYNFilter(fd int) error {
 		syn         = 0x02
 		ack         = 0x10
 	)
+
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: flagsOffset},
 		{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: syn | ack},
@@ -65,6 +66,7 @@ func attachSYNFilter(fd int) error {
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0},      // drop the segment
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0xffff}, // keep the segment
 	}
+
 	filter := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} //nolint:gosec // five instructions
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter)
 }
@@ -80,6 +82,7 @@ func control(l net.Listener, do func(fd int) error) error {
 	if !ok {
 		return nil
 	}
+
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err

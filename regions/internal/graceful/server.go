@@ -65,8 +65,10 @@ type Server struct {
 // New returns a Server that owns server and listener. It sets the server's ConnContext and ConnState.
 func New(server *http.Server, listener net.Listener, cfg Config) *Server {
 	s := &Server{cfg: cfg, http: server, listener: listener, served: make(chan struct{})}
-	server.ConnContext, server.ConnState = s.conns.add, s.conns.setState
 	s.conns.useTLS = server.TLSConfig != nil
+
+	server.ConnContext = s.conns.add
+	server.ConnState = s.conns.setState
 	if cfg.FinalResponse != nil {
 		server.Handler = s.closeAfterResponse(server.Handler)
 	}
@@ -80,6 +82,7 @@ func (s *Server) closeAfterResponse(next http.Handler) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(*conn); ok && !c.startRequest(r) {
 			panic(http.ErrAbortHandler) //nolint:forbidigo // net/http then sends nothing; the final response is the reply
 		}
+
 		if s.draining.Load() {
 			w.Header().Set("Connection", "close")
 		}
@@ -100,6 +103,7 @@ func (s *Server) Open() error {
 // Shutdown closes the listener.
 func (s *Server) Serve() (err error) {
 	defer close(s.served)
+
 	switch {
 	case s.cfg.Serve != nil:
 		err = s.cfg.Serve(s.http, s.listener)
@@ -108,6 +112,7 @@ func (s *Server) Serve() (err error) {
 	default:
 		err = s.http.Serve(s.listener)
 	}
+
 	if s.closing.Load() && errors.Is(err, net.ErrClosed) {
 		return nil
 	}
@@ -120,6 +125,7 @@ func (s *Server) Serve() (err error) {
 func (s *Server) Shutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.Timeout, ErrTimeout)
 	defer cancel()
+
 	if s.cfg.FinalResponse != nil && guard.Parting {
 		s.moveClientsAway(ctx)
 	} else {
@@ -128,11 +134,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		// would not learn its outcome if the connection closed now.
 		waitWhile(ctx, s.cfg.Timeout/10, s.conns.hasUnused)
 	}
+
 	s.conns.closeUnused()
-	if s.http.Shutdown(ctx) == nil {
-		return nil
+	if err := s.http.Shutdown(ctx); err != nil {
+		return errors.Join(context.Cause(ctx), s.http.Close())
 	}
-	return errors.Join(context.Cause(ctx), s.http.Close())
+	return nil
 }
 
 // moveClientsAway ends the clients' connections without losing a request. It closes the listener, then makes each
@@ -140,6 +147,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) moveClientsAway(ctx context.Context) {
 	rejectNewConns(s.listener)
 	storage.Sleep(ctx, min(handshakeTime, s.cfg.Timeout/20))
+
 	// Wait until the accept queue is empty. Closing the listener would reset the queued connections, on which clients
 	// may already have sent requests.
 	waitWhile(ctx, s.cfg.Timeout/10, func() bool { return hasBacklog(s.listener) })
@@ -162,6 +170,7 @@ func (s *Server) closeListener() {
 func waitWhile(ctx context.Context, limit time.Duration, pending func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	for ctx.Err() == nil && pending() {
 		storage.Sleep(ctx, pollInterval)
 	}

@@ -41,17 +41,20 @@ type batch struct {
 // function makes the call, and returns when every write of the batch has its reply.
 func (s *sender) startBatchLocked(ctx context.Context, q *queue) (run func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	b := &batch{sender: s, queue: q, writes: q.takeBatchLocked(), cancel: cancel}
-	b.waiters = len(b.writes)
-	for _, write := range b.writes {
+	writes := q.takeBatchLocked()
+	b := &batch{sender: s, queue: q, writes: writes, cancel: cancel, waiters: len(writes)}
+	for _, write := range writes {
 		write.batch = b
 	}
+
 	q.blockedBy = b
 	s.inFlight[b] = struct{}{}
 	s.running.Add(1)
+
 	return func() {
 		defer s.running.Done()
 		defer cancel(nil)
+
 		err := b.call(ctx)
 		b.finish(err, context.Cause(ctx))
 	}
@@ -60,12 +63,15 @@ func (s *sender) startBatchLocked(ctx context.Context, q *queue) (run func()) {
 // call sends the batch, and delivers each answer as it arrives.
 func (b *batch) call(ctx context.Context) (err error) {
 	defer rpc.Recover(&err)
+
 	ctx, cancel := context.WithDeadlineCause(ctx, b.latestDeadline(), errHopTimeout)
 	defer cancel()
+
 	stream, err := b.queue.stub.SetMany(traceSent(ctx, &b.sent, b.onConnect), b.request())
 	if err != nil {
 		return err
 	}
+
 	for stream.Receive() {
 		b.deliver(stream.Msg().GetAnswers())
 	}
@@ -83,9 +89,16 @@ func (b *batch) latestDeadline() (latest time.Time) {
 }
 
 func (b *batch) request() *peerv1.SetManyRequest {
-	now, topology := time.Now(), b.writes[0].topology
-	req := &peerv1.SetManyRequest{TopologyEpoch: topology.epoch, TopologyHash: topology.hash, Sets: make([]*peerv1.SetItem, len(b.writes))}
+	topology := b.writes[0].topology
+	req := &peerv1.SetManyRequest{
+		TopologyEpoch: topology.epoch,
+		TopologyHash:  topology.hash,
+		Sets:          make([]*peerv1.SetItem, len(b.writes)),
+	}
+
+	now := time.Now()
 	for i, write := range b.writes {
+
 		req.Sets[i] = setToProto(write.set, write.deadline.Sub(now))
 		req.Sets[i].Traceparent = write.traceparent
 	}
@@ -95,7 +108,9 @@ func (b *batch) request() *peerv1.SetManyRequest {
 func (b *batch) onConnect() {
 	b.sender.mu.Lock()
 	defer b.sender.mu.Unlock()
-	b.queue.connected, b.connectedAt = true, time.Now()
+
+	b.queue.connected = true
+	b.connectedAt = time.Now()
 	b.scheduleNextLocked()
 }
 
@@ -105,6 +120,7 @@ func (b *batch) scheduleNextLocked() {
 	if b.queue.blockedBy != b || b.connectedAt.IsZero() || b.timer != nil {
 		return
 	}
+
 	switch delay := maxBatchDelay - time.Since(b.connectedAt); {
 	case delay <= 0:
 		b.unblockQueueLocked()
@@ -122,15 +138,18 @@ func (b *batch) unblockQueueLocked() {
 	if b.queue.blockedBy != b {
 		return
 	}
+
 	b.queue.blockedBy = nil
 	if b.timer != nil {
 		b.timer.Stop()
 	}
+
 	if b.sender.closed {
 		b.queue.failAllLocked(storage.ErrClosing)
 	}
 	if len(b.queue.waiting) > 0 {
-		run := b.sender.startBatchLocked(context.Background(), b.queue) //nolint:forbidigo // a shared call must not inherit one caller's values or cancellation
+		//nolint:forbidigo // a shared call must not inherit one caller's values or cancellation
+		run := b.sender.startBatchLocked(context.Background(), b.queue)
 		go run()
 	}
 }
@@ -138,11 +157,13 @@ func (b *batch) unblockQueueLocked() {
 func (b *batch) deliver(answers []*peerv1.SetAnswer) {
 	b.sender.mu.Lock()
 	defer b.sender.mu.Unlock()
+
 	for _, answer := range answers {
 		if i := int(answer.GetIndex()); i >= 0 && i < len(b.writes) {
 			b.writes[i].finishLocked(replyFromProto(b.writes[i].node, answer))
 		}
 	}
+
 	b.answered = b.answered || len(answers) > 0
 	b.unblockQueueLocked()
 }
@@ -152,20 +173,24 @@ func (b *batch) deliver(answers []*peerv1.SetAnswer) {
 func (b *batch) finish(err, cancelCause error) {
 	b.sender.mu.Lock()
 	defer b.sender.mu.Unlock()
+
 	delete(b.sender.inFlight, b)
 	for _, write := range b.writes {
 		if !write.done {
 			write.finishLocked(reply{err: b.errorWithoutAnswer(write.node, err)})
 		}
 	}
+
 	// If the call failed without an error reply from the peer, treat the peer as disconnected. A call that this
 	// node canceled says nothing about the peer, unless the reason was Config.HopTimeout.
-	if err != nil && errorReply(err) == nil && (cancelCause == nil || errors.Is(cancelCause, errHopTimeout)) {
+	abandoned := cancelCause != nil && !errors.Is(cancelCause, errHopTimeout)
+	if err != nil && errorReply(err) == nil && !abandoned {
 		b.queue.connected = false
 		if !b.sent.Load() {
 			b.queue.failAllLocked(err)
 		}
 	}
+
 	b.unblockQueueLocked()
 }
 

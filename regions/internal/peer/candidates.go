@@ -60,12 +60,16 @@ func (c *candidates) choose() (routing.Node, bool) {
 	if c.unanswered >= maxUnanswered && c.selfEligible() {
 		return self, true
 	}
+
 	for _, node := range c.routes.Route(c.slot) {
 		if c.eligible(node) {
 			return node, true
 		}
 	}
-	return self, c.selfEligible() || !c.hasTried(self) && !c.regionUnavailable(self.Region)
+
+	// As a last resort, the local node is tried even if its database seems to be down.
+	lastResort := !c.hasTried(self) && !c.regionUnavailable(self.Region)
+	return self, c.selfEligible() || lastResort
 }
 
 func (c *candidates) eligible(node routing.Node) bool {
@@ -94,12 +98,13 @@ func (c *candidates) regionUnavailable(region routing.Region) bool {
 	return nodes >= maxUnavailablePerRegion
 }
 
-// failover reports whether a write should go to another node after the given node has rejected it. That is the
-// case only if the given node's database is unavailable, and the write has attempts left.
+// failover records that a node has rejected a write, and reports whether the write should go to another node.
+// The write moves on only if the node's database is unavailable, and the write has attempts left.
 func (c *candidates) failover(node routing.Node, rejection error) bool {
 	if _, unavailable := errors.AsType[*storage.UnavailableError](rejection); !unavailable {
 		return false
 	}
+
 	c.unavailable = append(c.unavailable, node.Region)
 	return len(c.unavailable) < maxUnavailable || c.selfEligible()
 }
@@ -121,11 +126,17 @@ func (c *candidates) refresh(ctx context.Context, epoch int64) {
 		return
 	}
 	c.refreshed = true
+
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTimeout, errRefreshTimeout)
 	defer cancel()
-	if routes, err := source.Refresh(ctx, epoch); err == nil {
-		// The last peer rejected the call only because this node's topology was outdated. Remove that peer from
-		// c.tried, so that the call can try it again with the new topology.
-		c.routes, c.tried = routes, c.tried[:len(c.tried)-1]
+
+	routes, err := source.Refresh(ctx, epoch)
+	if err != nil {
+		return // the call continues with its old map
 	}
+	c.routes = routes
+
+	// The last peer rejected the call only because this node's topology was outdated. Remove that peer from
+	// c.tried, so that the call can try it again with the new topology.
+	c.tried = c.tried[:len(c.tried)-1]
 }

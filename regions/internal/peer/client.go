@@ -52,11 +52,13 @@ func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *pro
 	if cfg.Dial == nil {
 		transport.DialContext = newDialer().DialContext
 	}
+
 	newStub := func(addr string) peerv1connect.PeerServiceClient {
 		return peerv1connect.NewPeerServiceClient(&http.Client{Transport: transport}, "https://"+addr,
 			connect.WithReadMaxBytes(maxMessageBytes),
 			connect.WithAcceptCompression("gzip", nil, nil)) // disables gzip, because replies are small
 	}
+
 	return &client{transport: transport, hopTimeout: cfg.hopTimeout(), sender: newSender(newStub), health: health, attempts: attempts}
 }
 
@@ -71,31 +73,39 @@ func (c *client) set(ctx context.Context, node routing.Node, topology routing.To
 	began := time.Now()
 	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()
+
 	hopCtx, span := startForwardSpan(hopCtx, node)
 	result, err := c.sender.send(hopCtx, node, topology, set)
 	rpc.EndSpan(span, err)
+
 	c.observe(ctx, "set", node, began, err)
 	return result, err
 }
 
 // getMany reads one user's reactions at a peer, in the order of keys.
-func (c *client) getMany(ctx context.Context, node routing.Node, topology routing.Topology, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
+func (c *client) getMany(
+	ctx context.Context, node routing.Node, topology routing.Topology, user storage.UserID, keys []storage.Key,
+) ([]storage.VideoReaction, error) {
 	began := time.Now()
 	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()
+
 	hopCtx, span := startForwardSpan(hopCtx, node)
 	req := keysToProto(topology, user, keys)
 	req.Traceparent = rpc.Traceparent(hopCtx)
+
 	var sent atomic.Bool
 	resp, err := c.sender.stub(node).BatchGet(traceSent(hopCtx, &sent, func() {}), req)
 	if err != nil {
 		err = callError(node, err, sent.Load())
 	}
+
 	rpc.EndSpan(span, err)
 	c.observe(ctx, "batch_get", node, began, err)
 	if err != nil {
 		return nil, err
 	}
+
 	reactions, err := reactionsFromProto(resp, len(keys))
 	if err != nil {
 		return nil, fmt.Errorf("node %q: %w", node.Name, err)
@@ -108,6 +118,7 @@ func (c *client) getMany(ctx context.Context, node routing.Node, topology routin
 func (c *client) probe(ctx context.Context, node routing.Node) bool {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()
+
 	resp, err := c.sender.stub(node).Probe(ctx, &peerv1.ProbeRequest{})
 	return err == nil && resp.GetNode() == node.Name
 }

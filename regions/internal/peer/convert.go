@@ -44,11 +44,13 @@ func setToProto(set storage.Set, timeout time.Duration) *peerv1.SetItem {
 
 func setFromProto(item *peerv1.SetItem) (storage.Set, error) {
 	desired, err := rpc.ReactionFromProto(item.GetReaction())
+	if err != nil {
+		return storage.Set{}, err
+	}
+
 	video := storage.VideoID(item.GetVideoId())
 	user, validUser := storage.EncodeUserID(item.GetUserId())
 	switch {
-	case err != nil:
-		return storage.Set{}, err
 	case !video.Valid():
 		return storage.Set{}, errBadVideo
 	case !validUser:
@@ -58,6 +60,7 @@ func setFromProto(item *peerv1.SetItem) (storage.Set, error) {
 	case item.GetExpectedVersion() < 0:
 		return storage.Set{}, errBadVersion
 	}
+
 	return storage.Set{
 		Slot:            rpc.SlotOf(video, user),
 		Video:           video,
@@ -87,6 +90,7 @@ func resultToProto(r storage.Result) *peerv1.SetResult {
 		DatabaseIdentity:  r.Identity,
 		Used:              usageToProto(r.Used),
 	}
+
 	if c := r.Counts; c != nil {
 		resp.Counts = &likewisev1.Counts{Likes: c.Likes, Dislikes: &c.Dislikes, AsOf: timestamppb.New(c.AsOf)}
 	}
@@ -98,6 +102,7 @@ func resultToProto(r storage.Result) *peerv1.SetResult {
 			Rev:         r.Shard.Rev,
 		}
 	}
+
 	return resp
 }
 
@@ -110,6 +115,7 @@ func resultFromProto(resp *peerv1.SetResult) (storage.Result, error) {
 	if err != nil {
 		return storage.Result{}, err
 	}
+
 	result := storage.Result{
 		Previous:    previous,
 		Reaction:    reaction,
@@ -119,6 +125,7 @@ func resultFromProto(resp *peerv1.SetResult) (storage.Result, error) {
 		Identity:    resp.GetDatabaseIdentity(),
 		Used:        usageFromProto(resp.GetUsed()),
 	}
+
 	if c := resp.GetCounts(); c != nil {
 		result.Counts = &storage.Counts{Tally: storage.Tally{Likes: c.GetLikes(), Dislikes: c.GetDislikes()}, AsOf: c.GetAsOf().AsTime()}
 	}
@@ -130,11 +137,17 @@ func resultFromProto(resp *peerv1.SetResult) (storage.Result, error) {
 			Rev:      shard.GetRev(),
 		}
 	}
+
 	return result, nil
 }
 
 func keysToProto(topology routing.Topology, user storage.UserID, keys []storage.Key) *peerv1.BatchGetRequest {
-	req := &peerv1.BatchGetRequest{TopologyEpoch: topology.Epoch, TopologyHash: topology.Hash(), UserId: storage.DecodeUserID(user), VideoIds: make([]string, len(keys))}
+	req := &peerv1.BatchGetRequest{
+		TopologyEpoch: topology.Epoch,
+		TopologyHash:  topology.Hash(),
+		UserId:        storage.DecodeUserID(user),
+		VideoIds:      make([]string, len(keys)),
+	}
 	for i, key := range keys {
 		req.VideoIds[i] = string(key.Video)
 	}
@@ -145,10 +158,12 @@ func keysFromProto(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Key, 
 	if n := len(req.GetVideoIds()); n < 1 || n > rpc.MaxBatch {
 		return "", nil, errVideoCount
 	}
+
 	user, ok := storage.EncodeUserID(req.GetUserId())
 	if !ok {
 		return "", nil, errBadUser
 	}
+
 	keys := make([]storage.Key, len(req.GetVideoIds()))
 	for i, id := range req.GetVideoIds() {
 		video := storage.VideoID(id)
@@ -178,12 +193,14 @@ func reactionsFromProto(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoRe
 	if len(resp.GetReadings()) != n {
 		return nil, errReadingCount
 	}
+
 	reactions := make([]storage.VideoReaction, len(resp.GetReadings()))
 	for i, r := range resp.GetReadings() {
 		reaction, err := rpc.ReactionFromProto(r.GetReaction())
 		if err != nil {
 			return nil, err
 		}
+
 		reactions[i] = storage.VideoReaction{State: storage.State{Reaction: reaction, Version: r.GetVersion()}, Video: storage.VideoActive}
 		if r.GetVideoDeleted() {
 			reactions[i].Video = storage.VideoDeleted

@@ -37,6 +37,7 @@ func (h *health) isDown(node routing.Node) bool {
 	if h.downCount.Load() == 0 {
 		return false
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	_, down := h.down[node.PeerAddr]
@@ -46,8 +47,10 @@ func (h *health) isDown(node routing.Node) bool {
 func (h *health) markDown(node routing.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.down[node.PeerAddr] = node
 	h.downCount.Store(int64(len(h.down)))
+
 	select {
 	case h.wake <- struct{}{}:
 	default:
@@ -57,6 +60,7 @@ func (h *health) markDown(node routing.Node) {
 func (h *health) markUp(node routing.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	delete(h.down, node.PeerAddr)
 	h.downCount.Store(int64(len(h.down)))
 }
@@ -72,8 +76,10 @@ func (r *Router) Run(ctx context.Context) {
 	if r.client == nil {
 		return
 	}
+
 	timer := time.NewTimer(probeInterval)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -81,6 +87,7 @@ func (r *Router) Run(ctx context.Context) {
 		case <-r.health.wake:
 		case <-timer.C:
 		}
+
 		r.probeDownNodes(ctx)
 		if r.health.downCount.Load() > 0 {
 			timer.Reset(probeInterval)
@@ -96,11 +103,13 @@ func (r *Router) probeDownNodes(ctx context.Context) {
 		nameByAddr[node.PeerAddr] = node.Name
 	}
 	r.client.sender.retain(nameByAddr)
+
 	var probes errgroup.Group
 	probes.SetLimit(maxConcurrentProbes)
 	for _, node := range r.health.downNodes() {
 		probes.Go(func() error {
-			if nameByAddr[node.PeerAddr] != node.Name || r.client.probe(ctx, node) {
+			left := nameByAddr[node.PeerAddr] != node.Name
+			if left || r.client.probe(ctx, node) {
 				r.health.markUp(node)
 			}
 			return nil

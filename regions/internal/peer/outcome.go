@@ -35,11 +35,13 @@ func classify(err error) outcome {
 	if errors.Is(err, storage.ErrOutcomeUnknown) {
 		return unknown
 	}
+
 	_, staleMap := errors.AsType[*rpc.StaleMapError](err)
 	if staleMap || isUnanswered(err) || errors.Is(err, rpc.ErrDraining) || errors.Is(err, rpc.ErrPeerTimeout) ||
 		errors.Is(err, storage.ErrClosing) || errors.Is(err, storage.ErrStaleMap) {
 		return notApplied
 	}
+
 	return rejected // includes overload, which a retry at another node would spread
 }
 

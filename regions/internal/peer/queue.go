@@ -115,14 +115,22 @@ func (s *sender) close() {
 		b.cancel(storage.ErrClosing)
 	}
 	s.mu.Unlock()
+
 	s.running.Wait()
 }
 
 // send sends a write to a peer at most once, and waits for the reply. ctx must have a deadline.
 func (s *sender) send(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
 	deadline, _ := ctx.Deadline()
-	write := &pendingWrite{node: node, topology: topologyID{topology.Epoch, topology.Hash()}, set: set, deadline: deadline, reply: make(chan reply, 1)}
-	write.traceparent = rpc.Traceparent(ctx)
+	write := &pendingWrite{
+		node:        node,
+		topology:    topologyID{topology.Epoch, topology.Hash()},
+		set:         set,
+		deadline:    deadline,
+		reply:       make(chan reply, 1),
+		traceparent: rpc.Traceparent(ctx),
+	}
+
 	q, run, err := s.enqueue(ctx, write)
 	if err != nil {
 		return storage.Result{}, err
@@ -130,6 +138,7 @@ func (s *sender) send(ctx context.Context, node routing.Node, topology routing.T
 	if run != nil {
 		run()
 	}
+
 	var r reply
 	select {
 	case r = <-write.reply:
@@ -145,6 +154,7 @@ func (s *sender) send(ctx context.Context, node routing.Node, topology routing.T
 func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, run func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	q = s.queueLocked(write.node)
 	switch {
 	case s.closed:
@@ -154,10 +164,12 @@ func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, ru
 	case len(q.waiting) >= maxQueued:
 		return nil, nil, notSent(write.node, errNoConnection)
 	}
+
 	q.waiting = append(q.waiting, write)
 	if q.blockedBy == nil {
 		return q, s.startBatchLocked(ctx, q), nil
 	}
+
 	q.blockedBy.scheduleNextLocked()
 	return q, nil, nil
 }
@@ -167,6 +179,7 @@ func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, ru
 func (s *sender) cancel(q *queue, write *pendingWrite, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case write.done:
 	case write.batch == nil:
@@ -182,13 +195,18 @@ func (s *sender) cancel(q *queue, write *pendingWrite, cause error) {
 // takeBatchLocked removes the writes of the next batch from the queue. All these writes use the same topology.
 func (q *queue) takeBatchLocked() []*pendingWrite {
 	first := q.waiting[0]
-	n, size := 1, first.estimatedSize()
-	for ; q.connected && n < min(len(q.waiting), maxBatchWrites); n++ {
-		size += q.waiting[n].estimatedSize()
-		if q.waiting[n].topology != first.topology || size > maxBatchBytes {
+	size := first.estimatedSize()
+
+	n := 1
+	for q.connected && n < min(len(q.waiting), maxBatchWrites) {
+		next := q.waiting[n]
+		size += next.estimatedSize()
+		if next.topology != first.topology || size > maxBatchBytes {
 			break
 		}
+		n++
 	}
+
 	writes := slices.Clone(q.waiting[:n])
 	q.waiting = slices.Delete(q.waiting, 0, n)
 	return writes
@@ -213,6 +231,7 @@ func (w *pendingWrite) finishLocked(r reply) {
 	if w.done {
 		return
 	}
+
 	w.done = true
 	w.reply <- r
 	if w.batch != nil {

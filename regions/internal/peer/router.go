@@ -35,6 +35,7 @@ type Router struct {
 // New returns a Router. If cfg is nil, the node runs alone and serves every call itself.
 func New(cfg *Config, deps Deps) (*Router, error) {
 	r := &Router{deps: deps, self: routing.Node{Name: deps.Node, Region: deps.Region}, health: newHealth()}
+
 	metrics := promauto.With(deps.Registerer)
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_regions_map_epoch",
@@ -46,8 +47,10 @@ func New(cfg *Config, deps Deps) (*Router, error) {
 	}, func() float64 { return float64(r.health.downCount.Load()) })
 	attempts := metrics.NewCounterVec(prometheus.CounterOpts{
 		Name: "likewise_regions_forwarded_total",
-		Help: "Calls forwarded to a peer, by outcome: served, refused, elsewhere (not applied; another node may serve the call) or unknown. High unknown: a peer hangs.",
+		Help: "Calls forwarded to a peer, by outcome: served, refused, elsewhere (not applied; another node may serve the call) " +
+			"or unknown. High unknown: a peer hangs.",
 	}, []string{"call", "outcome"})
+
 	if cfg == nil {
 		return r, nil
 	}
@@ -71,8 +74,14 @@ func (r *Router) Close() {
 // storage.ErrOutcomeUnknown, a node may have applied the write. Any other error means that no node has.
 func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	nodes := r.candidates(r.deps.Routes.Map(), routing.SlotOf(string(set.Video), string(set.User)))
+
 	var unknownErr, lastErr error // unknownErr is set after an attempt that may have applied the write
-	for node, ok := nodes.next(); ok && ctx.Err() == nil; node, ok = nodes.next() {
+	for ctx.Err() == nil {
+		node, ok := nodes.next()
+		if !ok {
+			break
+		}
+
 		result, err := r.setAt(ctx, node, nodes.routes.Topology(), set)
 		switch classify(err) {
 		case served:
@@ -81,10 +90,13 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 			}
 			return result, nil
 		case rejected:
-			if unknownErr != nil {
-				return storage.Result{}, rejectedAfterUnknown(err)
+			if unknownErr != nil && guard.Doubt {
+				// The earlier attempt may have applied the write, so this rejection does not prove that nothing changed.
+				return storage.Result{}, fmt.Errorf("%w: a later attempt was rejected: %w", storage.ErrOutcomeUnknown, err)
 			}
-			if !nodes.failover(node, err) {
+
+			tryNext := nodes.failover(node, err)
+			if !tryNext {
 				return storage.Result{}, err
 			}
 		case unknown:
@@ -92,11 +104,13 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 				return storage.Result{}, err
 			}
 			unknownErr = err
-		case notApplied:
+		case notApplied: // trying the next node is always safe
 		}
+
 		nodes.recordFailure(ctx, err)
 		lastErr = err
 	}
+
 	if unknownErr != nil {
 		return storage.Result{}, unknownErr
 	}
@@ -110,23 +124,16 @@ func mayRetry(set storage.Set) bool {
 	return set.IdempotencyKey != "" && !set.OverLimit.Key || !guard.RepeatKey
 }
 
-// rejectedAfterUnknown turns the rejection of a retried write into "outcome unknown". An earlier attempt may
-// have applied the write, so the rejection does not prove that nothing changed.
-func rejectedAfterUnknown(rejection error) error {
-	if !guard.Doubt {
-		return rejection
-	}
-	return fmt.Errorf("%w: a later attempt was rejected: %w", storage.ErrOutcomeUnknown, rejection)
-}
-
 // setAt makes one attempt at one node, which may be this node.
 func (r *Router) setAt(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (_ storage.Result, err error) {
 	if r.deps.ReportHops {
 		defer func(start time.Time) { reportHop(ctx, node, start, err) }(time.Now())
 	}
+
 	if node.Name != r.self.Name {
 		return r.client.set(ctx, node, topology, set)
 	}
+
 	result, err := r.deps.Store.Set(ctx, set)
 	if err != nil && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		return storage.Result{}, &rpc.NothingChangedError{Cause: err}
@@ -148,11 +155,14 @@ type Hop struct {
 }
 
 func reportHop(ctx context.Context, node routing.Node, start time.Time, err error) {
-	if call, ok := rpc.CallFrom(ctx); ok {
-		failure := [...]string{rejected: "refused", notApplied: "unreachable", unknown: "no reply"}[classify(err)]
-		hop, _ := json.Marshal(Hop{node.Name, start.UnixMicro(), time.Now().UnixMicro(), failure}) // cannot fail
-		call.Writer.Header().Add(HopHeader, string(hop))
+	call, ok := rpc.CallFrom(ctx)
+	if !ok {
+		return
 	}
+
+	failure := [...]string{rejected: "refused", notApplied: "unreachable", unknown: "no reply"}[classify(err)]
+	hop, _ := json.Marshal(Hop{node.Name, start.UnixMicro(), time.Now().UnixMicro(), failure}) // cannot fail
+	call.Writer.Header().Add(HopHeader, string(hop))
 }
 
 // ServeRoutes serves a debugging page. For each slot, the page names the node to which this Router would first
@@ -164,6 +174,7 @@ func (r *Router) ServeRoutes(w http.ResponseWriter, _ *http.Request) {
 		node, _ := r.candidates(routes, routing.Slot(slot)).next() // there is always a first candidate
 		names[slot] = node.Name
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{"slots": names}) // fails only if the client has disconnected
 }

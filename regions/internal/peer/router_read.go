@@ -25,15 +25,19 @@ func (r *Router) Get(ctx context.Context, video storage.VideoID, user storage.Us
 func (r *Router) GetMany(ctx context.Context, user storage.UserID, videos []storage.VideoID) []rpc.Outcome[storage.State] {
 	routes := r.deps.Routes.Map()
 	groups := groupByRegion(routes, user, videos)
+
 	outcomes := make([]rpc.Outcome[storage.State], len(videos))
 	readGroup := func(group keyGroup) {
 		reactions, err := r.readRecovering(ctx, routes, user, group.keys)
 		for i, index := range group.indexes {
-			if outcomes[index].Err = err; err == nil {
-				outcomes[index].Value, outcomes[index].Err = stateOf(reactions[i])
+			if err != nil {
+				outcomes[index].Err = err
+				continue
 			}
+			outcomes[index].Value, outcomes[index].Err = stateOf(reactions[i])
 		}
 	}
+
 	var remote sync.WaitGroup
 	for region, group := range groups {
 		if region != r.self.Region {
@@ -43,6 +47,7 @@ func (r *Router) GetMany(ctx context.Context, user storage.UserID, videos []stor
 	if local, ok := groups[r.self.Region]; ok {
 		readGroup(local)
 	}
+
 	remote.Wait()
 	return outcomes
 }
@@ -66,7 +71,9 @@ func groupByRegion(routes *routing.Map, user storage.UserID, videos []storage.Vi
 
 // readRecovering calls [Router.read], and turns a panic into an error. Use it in a new goroutine, where a
 // panic would end the process.
-func (r *Router) readRecovering(ctx context.Context, routes *routing.Map, user storage.UserID, keys []storage.Key) (_ []storage.VideoReaction, err error) {
+func (r *Router) readRecovering(
+	ctx context.Context, routes *routing.Map, user storage.UserID, keys []storage.Key,
+) (_ []storage.VideoReaction, err error) {
 	defer rpc.Recover(&err)
 	return r.read(ctx, routes, user, keys)
 }
@@ -79,19 +86,27 @@ func (r *Router) read(ctx context.Context, routes *routing.Map, user storage.Use
 	if routes.Serving(slot) == r.self.Region && !r.deps.DatabaseDown() {
 		return r.deps.Store.GetMany(ctx, user, keys)
 	}
+
 	var lastErr error
 	nodes := r.candidates(routes, slot)
-	for node, ok := nodes.next(); ok && ctx.Err() == nil; node, ok = nodes.next() {
+	for ctx.Err() == nil {
+		node, ok := nodes.next()
+		if !ok {
+			break
+		}
 		if node.Name == r.self.Name {
 			return r.deps.Store.GetMany(ctx, user, keys)
 		}
+
 		reactions, err := r.client.getMany(ctx, node, nodes.routes.Topology(), user, keys)
 		if _, overloaded := errors.AsType[*storage.OverloadedError](err); err == nil || overloaded {
 			return reactions, err
 		}
+
 		nodes.recordFailure(ctx, err)
 		lastErr = err
 	}
+
 	return nil, noNodeError(ctx, lastErr)
 }
 

@@ -24,10 +24,14 @@ func (r *Router) ConfigureServer(server *http.Server) {
 		connect.WithReadMaxBytes(maxMessageBytes),
 		connect.WithCompressMinBytes(rpc.MinCompress),
 		connect.WithInterceptors(rpc.Chain{rpc.Timeout(r.deps.Deadline, r.deps.MaxDeadline), r.traceRead, r.deps.Observer.Observe}))
+
 	mux := http.NewServeMux()
 	mux.Handle(path, withFlushControl(handler))
 	mux.HandleFunc("GET "+healthPath+r.self.Name, r.serveHealth)
-	server.Handler, server.TLSConfig, server.Protocols = mux, r.tls, onlyHTTP2()
+
+	server.Handler = mux
+	server.TLSConfig = r.tls
+	server.Protocols = onlyHTTP2()
 	server.IdleTimeout = 2 * idleTimeout // the calling node closes an idle connection first
 }
 
@@ -43,10 +47,12 @@ func (s service) BatchGet(ctx context.Context, req *peerv1.BatchGetRequest) (*pe
 	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
 		return nil, err
 	}
+
 	user, keys, err := keysFromProto(req)
 	if err != nil {
 		return nil, err
 	}
+
 	reactions, err := s.router.deps.Store.GetMany(ctx, user, keys)
 	if err != nil {
 		return nil, err
@@ -65,12 +71,14 @@ func (s service) admit(epoch int64, hash uint64) error {
 	if s.router.draining.Load() {
 		return rpc.ErrDraining
 	}
+
 	// Check the database before comparing the topologies. While the database is down, a restore from backup may
 	// discard this node's topology. A StaleMapError would then make the caller wait for a topology that no longer
 	// exists.
 	if s.router.deps.DatabaseDown() {
 		return errDatabaseDown
 	}
+
 	own := s.router.deps.Routes.Map().Topology()
 	otherDatabase := epoch == own.Epoch && hash != 0 && hash != own.Hash()
 	if own.Epoch > epoch || otherDatabase {

@@ -21,7 +21,9 @@ import (
 // The largest answer has a few hundred bytes.
 const maxAnswers = 64
 
-var errBatchSize = &rpc.NothingChangedError{Cause: &rpc.InvalidError{Field: "sets", Message: fmt.Sprintf("must hold 1 to %d writes", maxBatchWrites)}}
+var errBatchSize = &rpc.NothingChangedError{
+	Cause: &rpc.InvalidError{Field: "sets", Message: fmt.Sprintf("must hold 1 to %d writes", maxBatchWrites)},
+}
 
 // finishedWrite is the reply to the write at one index of a SetMany call.
 type finishedWrite struct {
@@ -33,28 +35,34 @@ type finishedWrite struct {
 
 // SetMany concurrently commits the writes that another node has forwarded, and streams back each write's result
 // as soon as it is known. It returns only after all writes have finished, even if that node has disconnected.
-func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream *connect.ServerStream[peerv1.SetManyResponse]) (err error) {
-	arrived, items := time.Now(), req.GetSets()
+func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream *connect.ServerStream[peerv1.SetManyResponse]) error {
+	arrived := time.Now()
+	items := req.GetSets()
+
 	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
 		return err
 	}
 	if len(items) < 1 || len(items) > maxBatchWrites {
 		return errBatchSize
 	}
+
 	// A client may give its write a very short timeout, so a timeout here must not count as a failure of this
 	// node. The forwarding node still logs and counts the timeout.
 	ctx, cancel := context.WithCancel(rpc.WithShortDeadline(ctx))
 	defer cancel()
+
 	finished := make(chan finishedWrite, len(items))
 	commit := func(i int) {
 		ctx, span := rpc.ContinueTrace(ctx, s.router.deps.Tracer, peerv1connect.PeerServiceSetManyProcedure, items[i].GetTraceparent())
 		result, err := s.set(ctx, arrived, items[i])
 		rpc.EndSpan(span, err)
+
 		if errors.Is(err, rpc.ErrPanic) {
 			s.router.deps.Observer.CountPanic()
 		}
 		finished <- finishedWrite{reply{result, err}, i, span}
 	}
+
 	if len(items) == 1 {
 		commit(0) // a single write needs no other goroutine
 	} else {
@@ -62,19 +70,25 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 			go commit(i)
 		}
 	}
+
 	itemErrors := s.router.deps.Observer.ItemErrors(peerv1connect.PeerServiceSetManyProcedure)
 	defer itemErrors.Report()
+
+	var sendErr error
 	for remaining := len(items); remaining > 0; {
 		answers := nextAnswers(ctx, finished, itemErrors)
-		if remaining -= len(answers); remaining == 0 {
+		remaining -= len(answers)
+		if remaining == 0 {
 			skipNextFlush(ctx)
 		}
-		if sendErr := stream.Send(&peerv1.SetManyResponse{Answers: answers}); sendErr != nil {
-			err = fmt.Errorf("%w: send answers: %w", context.Canceled, sendErr)
+
+		if err := stream.Send(&peerv1.SetManyResponse{Answers: answers}); err != nil {
+			sendErr = fmt.Errorf("%w: send answers: %w", context.Canceled, err)
 			cancel() // the caller no longer waits for the remaining writes
 		}
 	}
-	return err
+	return sendErr
+
 }
 
 // set commits one forwarded write. The write's timeout starts at [arrived], the time when this node received the
@@ -82,13 +96,16 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 func (s service) set(ctx context.Context, arrived time.Time, item *peerv1.SetItem) (_ storage.Result, err error) {
 	defer rpc.Recover(&err)
 	deps := &s.router.deps
+
 	set, err := setFromProto(item)
 	if err != nil {
 		return storage.Result{}, &rpc.NothingChangedError{Cause: err}
 	}
+
 	timeout := rpc.TimeToServe(time.Duration(item.GetTimeoutMicros())*time.Microsecond, deps.MaxDeadline)
 	ctx, cancel := context.WithDeadlineCause(ctx, arrived.Add(timeout), rpc.ErrTimeout)
 	defer cancel()
+
 	result, err := deps.Store.Set(ctx, set)
 	switch {
 	case err == nil:
@@ -109,17 +126,20 @@ func (s service) set(ctx context.Context, arrived time.Time, item *peerv1.SetIte
 func nextAnswers(ctx context.Context, finished <-chan finishedWrite, itemErrors *rpc.ItemErrors) []*peerv1.SetAnswer {
 	write := <-finished
 	runtime.Gosched() // lets the other writes of the same commit finish, so that their answers share the message
+
 	answers := make([]*peerv1.SetAnswer, min(1+len(finished), maxAnswers))
 	for i := range answers {
 		if i > 0 {
 			write = <-finished
 		}
 		answers[i] = &peerv1.SetAnswer{Index: int32(write.index)} //nolint:gosec // the index is below maxBatchWrites
+
 		writeCtx := ctx
 		if write.span != nil { // the log line of a failed write gets the write's trace id
 			writeCtx = trace.ContextWithSpan(ctx, write.span)
 		}
-		if itemError := itemErrors.Add(writeCtx, write.err); itemError != nil {
+		itemError := itemErrors.Add(writeCtx, write.err)
+		if itemError != nil {
 			answers[i].Outcome = &peerv1.SetAnswer_Error{Error: itemError}
 		} else {
 			answers[i].Outcome = &peerv1.SetAnswer_Result{Result: resultToProto(write.result)}

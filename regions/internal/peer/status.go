@@ -25,18 +25,22 @@ func (r *Router) ReadHealth(ctx context.Context, node routing.Node) (*status.Hea
 	if r.client == nil {
 		return nil, errors.New("this node runs alone")
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+node.PeerAddr+healthPath+node.Name, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := r.client.transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s returned %s", node.PeerAddr, resp.Status)
 	}
+
 	var health status.Health
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMessageBytes)).Decode(&health); err != nil {
 		return nil, fmt.Errorf("read the reply: %w", err)

@@ -17,6 +17,7 @@ func startForwardSpan(ctx context.Context, node routing.Node) (context.Context, 
 	if !parent.IsRecording() {
 		return ctx, nil
 	}
+
 	return parent.TracerProvider().Tracer("likewise").Start(ctx, "forward", trace.WithSpanKind(trace.SpanKindClient),
 		trace.WithAttributes(attribute.String("likewise.peer", node.Name)))
 }

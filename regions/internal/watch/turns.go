@@ -28,6 +28,7 @@ func (c *clientState) remove(w *watcher) {
 	c.watchers = slices.Delete(c.watchers, i, i+1)
 	c.weight -= weight(len(w.topics))
 	c.videos -= len(w.topics)
+
 	if i < c.nextWatcher {
 		c.nextWatcher--
 	} else if i == c.nextWatcher {
@@ -42,7 +43,9 @@ func (c *clientState) peek() *topic {
 		if topics := c.watchers[c.nextWatcher].topics; c.nextTopic < len(topics) {
 			return topics[c.nextTopic]
 		}
-		c.nextWatcher, c.nextTopic = c.nextWatcher+1, 0
+
+		c.nextWatcher++
+		c.nextTopic = 0
 	}
 }
 
@@ -51,28 +54,39 @@ func (c *clientState) peek() *topic {
 func (h *Hub) startRound() (topics []*topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.round++
 	queue := slices.DeleteFunc(h.turns, func(c *clientState) bool { return len(c.watchers) == 0 })
+
+	// Signed-in clients may fill the first half of the round.
 	for _, c := range queue {
 		c.unvisited = c.videos
 		for c.SignedIn && c.unvisited > 0 && len(topics) < roundSize/2 {
 			topics = h.takeTurnLocked(c, topics)
 		}
 	}
+
+	// A client within its equal share of the round never waits for other clients.
 	for _, c := range queue {
-		if c.videos <= roundSize/len(queue) { // a client within its equal share of the round never waits for other clients
+		if c.videos <= roundSize/len(queue) {
 			topics = h.takeTurnLocked(c, topics)
 		}
 	}
+
+	// All clients share the rest of the round, in round-robin order.
 	var finished []*clientState
-	for ; len(queue) > 0 && len(topics) < roundSize; queue = queue[1:] {
+	for len(queue) > 0 && len(topics) < roundSize {
 		c := queue[0]
-		if topics = h.takeTurnLocked(c, topics); c.unvisited > 0 {
+		queue = queue[1:]
+
+		topics = h.takeTurnLocked(c, topics)
+		if c.unvisited > 0 {
 			queue = append(queue, c)
 		} else {
 			finished = append(finished, c)
 		}
 	}
+
 	h.turns = slices.Concat(queue, finished)
 	return topics
 }
@@ -86,13 +100,18 @@ func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
 	if c.videos <= videosPerStream {
 		limit = len(round) + c.videos
 	}
+
 	for ; c.unvisited > 0 && len(round) < limit; c.unvisited-- {
 		if t := c.peek(); t.round != h.round {
-			if c.LimitLoads && !h.cfg.AllowLoad(c.Key) && c.round == h.round {
+			overLimit := c.LimitLoads && !h.cfg.AllowLoad(c.Key)
+			if overLimit && c.round == h.round {
 				c.unvisited = 0
 				break
 			}
-			c.round, t.round, round = h.round, h.round, append(round, t)
+
+			c.round = h.round
+			t.round = h.round
+			round = append(round, t)
 		}
 		c.nextTopic++
 	}

@@ -119,7 +119,10 @@ type link struct {
 }
 
 func (l *link) insertAfter(head *link) {
-	l.prev, l.next, head.next = head, head.next, l
+	l.prev = head
+	l.next = head.next
+
+	head.next = l
 	if l.next != nil {
 		l.next.prev = l
 	}
@@ -151,10 +154,12 @@ func New(cfg Config) *Hub {
 
 // Run loads the watched videos until ctx ends.
 func (h *Hub) Run(ctx context.Context) {
-	for woken := 0; storage.Sleep(ctx, max(minInterval, time.Duration(woken)*timePerMessage)); {
+	woken := 0
+	for storage.Sleep(ctx, max(minInterval, time.Duration(woken)*timePerMessage)) {
 		woken = 0
 		for chunk := range slices.Chunk(h.startRound(), loadChunk) {
-			woken += h.wake(h.load(ctx, chunk))
+			changed := h.load(ctx, chunk)
+			woken += h.wake(changed)
 		}
 	}
 }
@@ -164,6 +169,7 @@ func (h *Hub) Run(ctx context.Context) {
 func (h *Hub) wake(topics []*topic) (woken int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, t := range topics {
 		for l := t.watchers.next; l != nil; l = l.next {
 			w := l.watcher
@@ -171,6 +177,7 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 				w.round = h.round
 				woken++
 			}
+
 			select {
 			case w.changed <- struct{}{}:
 			default: // the watcher has a signal already
@@ -184,16 +191,21 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 // message. If ctx has ended, load stores nothing. Otherwise one stream's cancellation error would be sent to all
 // streams that watch the same video.
 func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
-	videos, before := make([]storage.VideoID, len(topics)), make([]*value, len(topics))
+	videos := make([]storage.VideoID, len(topics))
+	before := make([]*value, len(topics))
 	for i, t := range topics {
-		videos[i], before[i] = t.video, t.latest.Load()
+		videos[i] = t.video
+		before[i] = t.latest.Load()
 	}
+
 	outcomes := h.cfg.Load(ctx, videos)
 	if ctx.Err() != nil {
 		return nil
 	}
+
 	for i, t := range topics {
-		if t.publish(before[i], outcomes[i], h.cfg.Now()) {
+		needsMessage := t.publish(before[i], outcomes[i], h.cfg.Now())
+		if needsMessage {
 			changed = append(changed, t)
 		}
 	}
@@ -206,15 +218,21 @@ func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.
 	if old == nil {
 		return t.latest.CompareAndSwap(nil, &value{outcome, 1, now})
 	}
+
 	next := &value{outcome, old.revision, old.changedAt}
-	switch was, is := old.outcome.GetCounts(), outcome.GetCounts(); {
+	was := old.outcome.GetCounts()
+	is := outcome.GetCounts()
+	switch {
 	case is.GetLikes() != was.GetLikes(), is.GetDislikes() != was.GetDislikes(), is.GetDisabled() != was.GetDisabled(),
 		outcome.GetError().GetCode() != old.outcome.GetError().GetCode():
-		next.revision, next.changedAt = old.revision+1, now
+		next.revision++
+		next.changedAt = now
 	case is.GetAsOf().AsTime().After(old.changedAt) && !was.GetAsOf().AsTime().After(old.changedAt):
 		next.revision++
 	}
-	return t.latest.CompareAndSwap(old, next) && next.revision != old.revision
+
+	stored := t.latest.CompareAndSwap(old, next)
+	return stored && next.revision != old.revision
 }
 
 // Watch sends the counts of all videos in one message, and then each change, until ctx ends or send
@@ -225,16 +243,22 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 		return err
 	}
 	defer h.leave(client, w)
-	topics := w.topics
-	h.wake(h.load(ctx, h.outdated(topics)))
-	sent, idle := make([]int64, len(topics)), time.NewTicker(keepAlive)
+
+	changed := h.load(ctx, h.outdated(w.topics))
+	h.wake(changed)
+
+	idle := time.NewTicker(keepAlive)
 	defer idle.Stop()
+
+	sent := make([]int64, len(w.topics))
 	for ctx.Err() == nil && err == nil {
-		if outcomes := takeNew(topics, sent); len(outcomes) > 0 {
+		outcomes := takeNew(w.topics, sent)
+		if len(outcomes) > 0 {
 			if err := send(&likewisev1.WatchCountsResponse{Outcomes: outcomes}); err != nil {
 				return err
 			}
 		}
+
 		select {
 		case <-w.changed:
 		case <-idle.C:
@@ -257,7 +281,8 @@ func (h *Hub) outdated(topics []*topic) []*topic {
 func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcome) {
 	for i, t := range topics {
 		if v := t.latest.Load(); v.revision != sent[i] {
-			outcomes, sent[i] = append(outcomes, v.outcome), v.revision
+			outcomes = append(outcomes, v.outcome)
+			sent[i] = v.revision
 		}
 	}
 	return outcomes
@@ -270,18 +295,22 @@ func weight(videos int) int { return 1 + (videos-1)/videosPerStream }
 func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if err := h.admitLocked(client, videos); err != nil {
 		return nil, err
 	}
+
 	w := &watcher{topics: make([]*topic, len(videos)), links: make([]link, len(videos)), changed: make(chan struct{}, 1)}
 	for i, video := range videos {
 		if h.topics[video] == nil {
 			video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
 			h.topics[video] = &topic{video: video}
 		}
-		w.topics[i], w.links[i].watcher = h.topics[video], w
+		w.topics[i] = h.topics[video]
+		w.links[i].watcher = w
 		w.links[i].insertAfter(&w.topics[i].watchers)
 	}
+
 	if h.clients[client] == nil {
 		h.clients[client] = &clientState{Client: client}
 		h.turns = append(h.turns, h.clients[client])
@@ -317,12 +346,16 @@ func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
 func (h *Hub) leave(client Client, w *watcher) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.watchers--
-	if h.clients[client].remove(w); len(h.clients[client].watchers) == 0 {
+	h.clients[client].remove(w)
+	if len(h.clients[client].watchers) == 0 {
 		delete(h.clients, client)
 	}
+
 	for i, t := range w.topics {
-		if w.links[i].remove(); t.watchers.next == nil {
+		w.links[i].remove()
+		if t.watchers.next == nil {
 			delete(h.topics, t.video)
 		}
 	}
