@@ -31,6 +31,7 @@ func CountReads(ops []workload.Op, reads []workload.CountRead) []Violation {
 			violations.add(TokenIgnored, read, int64(write.Call-read.AsOf), "the request had the token of a Set that was called at %s", write.Call)
 		}
 	}
+
 	intervals := reactionIntervalsByVideo(ops)
 	for video, reads := range readsByVideo {
 		slices.SortStableFunc(reads, func(a, b workload.CountRead) int { return cmp.Compare(a.AsOf, b.AsOf) })
@@ -39,6 +40,7 @@ func CountReads(ops []workload.Op, reads []workload.CountRead) []Violation {
 		checkBounds(known, storage.Dislike, reads, violations)
 		checkCountedTwice(known, reads, violations)
 	}
+
 	return violations.sorted()
 }
 
@@ -47,13 +49,19 @@ func CountReads(ops []workload.Op, reads []workload.CountRead) []Violation {
 func checkBounds(known *reactionIntervals, reaction storage.Reaction, reads []workload.CountRead, violations violationSet) {
 	present, removed := known.countUsers(reaction, reads)
 	for i, read := range reads {
-		count, noun := read.Shown.Likes, "likes"
+		count := read.Shown.Likes
+		noun := "likes"
 		if reaction == storage.Dislike {
-			count, noun = read.Shown.Dislikes, "dislikes"
+			count = read.Shown.Dislikes
+			noun = "dislikes"
 		}
+
 		sent := countBefore(known.firstCalls[reaction], read.Return)
-		lowest, highest := present[i], sent-removed[i]
-		rule, note := MissingWrite, ""
+		lowest := present[i]
+		highest := sent - removed[i]
+		rule := MissingWrite
+		note := ""
+
 		// If the counts came with a Set's reply or were read with a Set's token, they must include that Set.
 		// This holds even if the Set was acknowledged after the as-of.
 		if write := cmp.Or(read.Includes, read.TokenOf); write != nil && known.raisesLowerBound(*write, reaction, read) {
@@ -63,6 +71,7 @@ func checkBounds(known *reactionIntervals, reaction storage.Reaction, reads []wo
 			lowest++
 			note = ", including the client's own write"
 		}
+
 		switch {
 		case count < 0:
 			violations.add(NegativeCount, read, -count, "")
@@ -83,7 +92,9 @@ func checkCountedTwice(known *reactionIntervals, reads []workload.CountRead, vio
 			read.Shown.Dislikes > countBefore(known.firstCalls[storage.Dislike], read.Return) {
 			continue // checkBounds reports this read as a PhantomWrite
 		}
-		total, highest := read.Shown.Likes+read.Shown.Dislikes, countBefore(known.countableSince, read.Return)
+
+		total := read.Shown.Likes + read.Shown.Dislikes
+		highest := countBefore(known.countableSince, read.Return)
 		if total > highest {
 			violations.add(CountedTwice, read, total-highest, "only %d users had reacted", highest)
 		}
@@ -104,7 +115,8 @@ func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
 	violations := violationSet{}
 	for _, read := range successfulReads(reads) {
 		if age := read.Call - read.AsOf; read.MaxStaleness > 0 && age > read.MaxStaleness+slack {
-			violations.add(TooStale, read, int64(age-read.MaxStaleness), "the counts were %s old, but the request allowed only %s", age, read.MaxStaleness)
+			violations.add(TooStale, read, int64(age-read.MaxStaleness),
+				"the counts were %s old, but the request allowed only %s", age, read.MaxStaleness)
 		}
 	}
 	return violations.sorted()
@@ -123,11 +135,13 @@ func MonotonicAsOf(reads []workload.CountRead) []Violation {
 		entry := cacheEntry{read.Node, read.Video}
 		partitions[entry] = append(partitions[entry], read)
 	}
+
 	violations := violationSet{}
 	for _, byCall := range partitions {
 		slices.SortStableFunc(byCall, func(a, b workload.CountRead) int { return cmp.Compare(a.Call, b.Call) })
 		byReturn := slices.Clone(byCall)
 		slices.SortStableFunc(byReturn, func(a, b workload.CountRead) int { return cmp.Compare(a.Return, b.Return) })
+
 		latest := workload.CountRead{AsOf: minTime} // has the latest as-of among the reads that have returned
 		for _, read := range byCall {
 			for len(byReturn) > 0 && byReturn[0].Return < read.Call {
@@ -136,10 +150,13 @@ func MonotonicAsOf(reads []workload.CountRead) []Violation {
 				}
 				byReturn = byReturn[1:]
 			}
+
 			if read.AsOf < latest.AsOf {
-				violations.add(AsOfDecreased, read, int64(latest.AsOf-read.AsOf), "the node had already returned counts as of %s to client %d", latest.AsOf, latest.Client)
+				violations.add(AsOfDecreased, read, int64(latest.AsOf-read.AsOf),
+					"the node had already returned counts as of %s to client %d", latest.AsOf, latest.Client)
 			}
 		}
 	}
+
 	return violations.sorted()
 }

@@ -26,6 +26,7 @@ func partitionByKey(ops []workload.Op) ([]workload.Key, map[workload.Key][]workl
 	for _, op := range ops {
 		partitions[op.Key] = append(partitions[op.Key], op)
 	}
+
 	for _, partition := range partitions {
 		slices.SortStableFunc(partition, func(a, b workload.Op) int { return cmp.Compare(a.Call, b.Call) })
 	}
@@ -35,11 +36,13 @@ func partitionByKey(ops []workload.Op) ([]workload.Key, map[workload.Key][]workl
 // repeatedIdempotencyKeys returns the idempotency keys that occur in more than one Set.
 // An idempotency key that occurs only once cannot affect any result.
 func repeatedIdempotencyKeys(ops []workload.Op) map[string]bool {
-	seen, repeated := map[string]bool{}, map[string]bool{}
+	seen := map[string]bool{}
+	repeated := map[string]bool{}
 	for _, op := range ops {
 		if op.Kind != workload.Set || op.IdempotencyKey == "" {
 			continue
 		}
+
 		if seen[op.IdempotencyKey] {
 			repeated[op.IdempotencyKey] = true
 		}
@@ -58,12 +61,14 @@ func mergeRetries(ops []workload.Op) []workload.Op {
 		if op.Kind != workload.Set || op.IdempotencyKey == "" || op.Outcome == workload.Failed {
 			continue
 		}
+
 		if group, ok := groups[op.IdempotencyKey]; ok {
 			group.add(op)
 		} else {
 			groups[op.IdempotencyKey] = &retryGroup{firstIndex: i, merged: op, mergeable: mayHaveApplied(op)}
 		}
 	}
+
 	var merged []workload.Op
 	for i, op := range ops {
 		group := groups[op.IdempotencyKey]
@@ -91,7 +96,9 @@ func (g *retryGroup) add(op workload.Op) {
 		g.mergeable = false
 	case op.Outcome == workload.Unknown: // a retry without a reply adds no information
 	case g.merged.Outcome == workload.Unknown:
-		g.merged.Outcome, g.merged.Result, g.merged.Return = workload.OK, op.Result, op.Return
+		g.merged.Outcome = workload.OK
+		g.merged.Result = op.Result
+		g.merged.Return = op.Return
 	case g.merged.Result != op.Result:
 		g.mergeable = false
 	default:

@@ -46,6 +46,7 @@ func reactionIntervalsByVideo(ops []workload.Op) map[storage.VideoID]*reactionIn
 		changes := slices.DeleteFunc(mergeRetries(partitions[key]), func(op workload.Op) bool { return !mayHaveChanged(op) })
 		byVideo[key.Video].addUser(key.User, changes)
 	}
+
 	for _, known := range byVideo {
 		for _, times := range known.firstCalls {
 			slices.Sort(times)
@@ -65,6 +66,7 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 	var requested [3]bool
 	var newest workload.Op // the Set with the highest version so far
 	allReturned := minTime // the time by which all Sets so far have returned
+
 	for i, op := range changes {
 		if !requested[op.Desired] {
 			requested[op.Desired] = true
@@ -74,14 +76,17 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 				ri.countableSince = append(ri.countableSince, op.Call)
 			}
 		}
+
 		if op.Outcome == workload.Unknown {
 			allReturned = maxTime // the Set may take effect at any later time, so no later interval is stable
 			continue
 		}
+
 		allReturned = max(allReturned, op.Return)
 		if op.Result.Version > newest.Result.Version {
 			newest = op
 		}
+
 		nextCall := maxTime
 		if i+1 < len(changes) {
 			nextCall = changes[i+1].Call
@@ -108,6 +113,7 @@ func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workl
 			}
 		}
 	}
+
 	return countCovering(with, reads), countCovering(without, reads)
 }
 
@@ -116,6 +122,7 @@ func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workl
 func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	slices.SortFunc(intervals, func(a, b interval) int { return cmp.Compare(a.from, b.from) })
 	ends := newFenwickTree(intervals)
+
 	counts := make([]int64, len(reads))
 	begun := 0
 	for i, read := range reads {
@@ -137,6 +144,7 @@ func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reactio
 	if write.Reaction != reaction || write.Key.Video != read.Video {
 		return false
 	}
+
 	for _, stable := range ri.byUser[write.Key.User] {
 		if stable.from == write.Return {
 			return stable.acknowledged == write.Return && stable.reaction == reaction && stable.to >= read.Return && stable.from >= read.AsOf
@@ -158,6 +166,7 @@ func newFenwickTree(intervals []interval) *fenwickTree {
 	for i := range intervals {
 		times[i] = intervals[i].to
 	}
+
 	slices.Sort(times)
 	times = slices.Compact(times)
 	return &fenwickTree{times: times, sums: make([]int, len(times)+1)}

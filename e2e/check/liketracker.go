@@ -47,6 +47,7 @@ func (l *LikeTracker) Acknowledge(video storage.VideoID) { l.AcknowledgeAt(video
 func (l *LikeTracker) AcknowledgeAt(video storage.VideoID, at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	likes := l.likesLocked(video)
 	i, _ := slices.BinarySearchFunc(likes.acknowledged, at, time.Time.Compare)
 	likes.acknowledged = slices.Insert(likes.acknowledged, i, at)
@@ -68,10 +69,12 @@ type LikeCount struct {
 func (l *LikeTracker) Check(count LikeCount) []Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	violation := func(rule Rule, explanation string) []Violation {
 		detail := fmt.Sprintf("%s returned %d likes%s", count.Origin, count.Likes, explanation)
 		return []Violation{{Rule: rule, Subject: string(count.Video), Detail: detail}}
 	}
+
 	likes := l.likesLocked(count.Video)
 	lowest, _ := slices.BinarySearchFunc(likes.acknowledged, count.AsOf, time.Time.Compare)
 	switch {

@@ -44,6 +44,7 @@ func Linearizable(ops []workload.Op, o Options) []Violation {
 	keys, partitions := partitionByKey(ops)
 	disabled := disabledIntervals(o.StateChanges)
 	violations := make([][]Violation, len(keys))
+
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, key := range keys {
@@ -53,6 +54,7 @@ func Linearizable(ops []workload.Op, o Options) []Violation {
 			return nil
 		})
 	}
+
 	_ = group.Wait() // the goroutines return no errors
 	return slices.Concat(violations...)
 }
@@ -88,6 +90,7 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 	m := model{tombstonesSwept: c.tombstonesSwept, repeatedKeys: repeatedIdempotencyKeys(ops)}
 	ops = m.dropRedundantReads(ops)
 	m.observed = m.observeVersions(ops)
+
 	events := append(m.operationEvents(ops), videoEvents(c.disabled)...)
 	history := make([]porcupine.Operation, len(events))
 	for i := range events {
@@ -95,12 +98,14 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 		if e.kind != optionalSet {
 			m.requiredEvents++
 		}
+
 		deadline := e.Return
 		if e.Outcome == workload.Unknown {
 			deadline = maxTime // an operation that is linearized last is never observed, as if it had no effect
 		}
 		history[i] = porcupine.Operation{ClientId: e.Client, Input: e, Call: int64(e.Call), Return: int64(deadline)}
 	}
+
 	return m.toPorcupine(), history
 }
 
@@ -183,9 +188,11 @@ func (m model) toPorcupine() porcupine.NondeterministicModel {
 func (c keyChecker) firstViolation(ops []workload.Op) Violation {
 	served := slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return !op.Outcome.Served() })
 	slices.SortStableFunc(served, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
+
 	firstWrong := served[sort.Search(len(served)-1, func(i int) bool {
 		return c.search(prefixAt(ops, served[i].Return)) == porcupine.Illegal
 	})]
+
 	called := calledBy(ops, firstWrong.Return)
 	return Violation{
 		Rule: NotLinearizable, Subject: c.key.String(),

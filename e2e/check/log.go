@@ -65,17 +65,20 @@ func Gaps(s Snapshot, firstOffsets map[storage.Slot]int64) []Violation {
 	report := func(slot storage.Slot, format string, args ...any) {
 		violations = append(violations, Violation{Rule: LogGap, Subject: fmt.Sprintf("slot %d", slot), Detail: fmt.Sprintf(format, args...)})
 	}
+
 	nextOffsets := map[storage.Slot]int64{}
 	maps.Copy(nextOffsets, firstOffsets)
 	for slot := range s.Heads {
 		nextOffsets[slot] = max(firstOffsets[slot], 1)
 	}
+
 	for _, c := range sortedByOffset(s.Changes) {
 		if want := max(nextOffsets[c.Slot], 1); c.Offset != want {
 			report(c.Slot, "found offset %d, want %d", c.Offset, want)
 		}
 		nextOffsets[c.Slot] = c.Offset + 1
 	}
+
 	for _, slot := range slices.Sorted(maps.Keys(nextOffsets)) {
 		if s.Heads[slot] != nextOffsets[slot] {
 			report(slot, "the head is %d, but the log's next offset is %d", s.Heads[slot], nextOffsets[slot])
@@ -101,6 +104,7 @@ func Replay(s Snapshot) []Violation {
 		r.checkTransition(c)
 		r.apply(c)
 	}
+
 	r.compareRows(s.Rows)
 	for _, shard := range s.Repaired {
 		r.report(Drift, string(shard.Video), "reconcile repaired shard %d", shard.Slot)
@@ -141,6 +145,7 @@ func (r *replayer) checkTransition(c Change) {
 	report := func(format string, args ...any) {
 		r.report(BadChange, c.Key.String(), "slot %d, offset %d: %s", c.Slot, c.Offset, fmt.Sprintf(format, args...))
 	}
+
 	row, exists := r.rows[c.Key]
 	if exists && row.Slot != c.Slot {
 		report("the key also has changes in slot %d", row.Slot)
@@ -174,6 +179,7 @@ func (r *replayer) compareRows(stored []Row) {
 		if row.Reaction == storage.None {
 			want.CounterSlot = row.CounterSlot // a tombstone is not counted, so its counter shard does not matter
 		}
+
 		switch {
 		case seen[row.Key]:
 			r.report(RowsDiffer, row.Key.String(), "the key has a second row: %s", row)
@@ -184,6 +190,7 @@ func (r *replayer) compareRows(stored []Row) {
 		}
 		seen[row.Key] = true
 	}
+
 	for _, key := range slices.SortedFunc(maps.Keys(r.rows), workload.Key.Compare) {
 		if want := r.rows[key]; !seen[key] && want.Reaction != storage.None {
 			r.report(RowsDiffer, key.String(), "the key has no row, but the log yields %s", want)
@@ -197,9 +204,12 @@ func (r *replayer) compareShards(stored map[ShardKey]storage.Tally) {
 	keys := slices.SortedFunc(maps.Keys(all), func(a, b ShardKey) int {
 		return cmp.Or(cmp.Compare(a.Video, b.Video), cmp.Compare(a.Slot, b.Slot))
 	})
+
 	for _, key := range keys {
 		subject := fmt.Sprintf("%s, shard %d", key.Video, key.Slot)
-		got, want := stored[key], r.shards[key]
+		got := stored[key]
+		want := r.shards[key]
+
 		if got != want {
 			r.report(ShardsDiffer, subject, "the shard holds %s, but the log yields %s", formatTally(got), formatTally(want))
 		}

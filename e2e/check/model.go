@@ -29,6 +29,7 @@ func (m model) step(r register, e *event) []register {
 	case operation:
 		states = m.stepOperation(r, e.Op)
 	}
+
 	for i := range states {
 		states[i].requiredEvents++
 	}
@@ -43,6 +44,7 @@ func (m model) stepOperation(r register, op workload.Op) []register {
 		r.version = version{}
 		states = append(states, m.apply(r, op)...)
 	}
+
 	if m.observesVersion(op) {
 		for i := range states {
 			states[i].observers++
@@ -57,15 +59,18 @@ func (m model) apply(r register, op workload.Op) []register {
 	if op.Kind == workload.Get {
 		return r.observe(op.Result)
 	}
+
 	if record, ok := r.findRecord(op.IdempotencyKey); ok {
 		return applyRetry(r, record, op)
 	}
+
 	if r.videoDisabled {
 		if op.Outcome == workload.Unknown || op.Outcome == workload.VideoDisabled {
 			return []register{r}
 		}
 		return nil
 	}
+
 	match, mismatch := r.checkCondition(op.Expected)
 	switch op.Outcome {
 	case workload.OK:
@@ -109,6 +114,7 @@ func (m model) applyAcknowledged(before []register, op workload.Op) []register {
 		if op.Result.Previous != r.reaction || op.Result.Reaction != op.Desired || op.Result.Changed != (r.reaction != op.Desired) {
 			continue
 		}
+
 		if written, ok := m.write(r, op); ok {
 			for _, state := range written.observe(op.Result) {
 				after = append(after, m.recordResult(state, r.reaction, op))
@@ -152,6 +158,7 @@ func (m model) recordResult(r register, previous storage.Reaction, op workload.O
 	if !m.repeatedKeys[op.IdempotencyKey] {
 		return r
 	}
+
 	return r.withRecord(idempotencyRecord{
 		key: op.IdempotencyKey, request: requestOf(op), previous: previous, version: r.version, changed: previous != op.Desired,
 	})

@@ -62,16 +62,19 @@ func (m model) stepOptionalSet(r register, e *event) []register {
 	if r.requiredEvents == m.requiredEvents {
 		return []register{r}
 	}
+
 	// Unconditional Sets that have an unknown outcome and request the same reaction are interchangeable. So the
 	// search tries such Sets only in call order.
 	if e.Expected == nil && r.optionalSets[e.Desired] != e.rank {
 		return nil
 	}
+
 	var states []register
 	for _, next := range m.stepOperation(r, e.Op) {
 		if next.reaction == r.reaction || m.isUnobservable(next.version) {
 			continue
 		}
+
 		if e.Expected == nil {
 			next.optionalSets[e.Desired]++
 		}
@@ -91,11 +94,14 @@ func (m model) isUnobservable(v version) bool {
 // one version, it keeps two: the read that returned first, and the read that was called last. If both these reads are
 // valid, the key had that version at some moment during each of the other reads, so the other reads are valid too.
 func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
-	firstReturn, lastCall := map[workload.Result]int{}, map[workload.Result]int{} // indexes into ops
+	// Both maps hold indexes into ops.
+	firstReturn := map[workload.Result]int{}
+	lastCall := map[workload.Result]int{}
 	for i, op := range ops {
 		if !m.isPureRead(op) {
 			continue
 		}
+
 		if j, ok := firstReturn[stateOf(op)]; !ok || op.Return < ops[j].Return {
 			firstReturn[stateOf(op)] = i
 		}
@@ -103,6 +109,7 @@ func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
 			lastCall[stateOf(op)] = i
 		}
 	}
+
 	var kept []workload.Op
 	for i, op := range ops {
 		if !m.isPureRead(op) || firstReturn[stateOf(op)] == i || lastCall[stateOf(op)] == i {

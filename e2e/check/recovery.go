@@ -29,6 +29,7 @@ func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 			Client: op.Client, Region: op.Region, Key: op.Key, Call: op.Call, Return: op.Return, Served: op.Outcome.Served(),
 		})
 	}
+
 	for _, r := range reads {
 		if !r.InSetReply && (r.Outcome == workload.OK || r.MustSucceed()) {
 			samples = append(samples, OpSample{
@@ -43,10 +44,12 @@ func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 // an operation that was called after the injection. It returns false if the service served no such operation.
 // Pass only the samples that the fault affects, such as the writes to a killed node's slots.
 func FailoverTime(samples []OpSample, injected time.Duration) (time.Duration, bool) {
-	firstReturn, found := time.Duration(0), false
+	var firstReturn time.Duration
+	found := false
 	for _, s := range samples {
 		if s.Served && s.Call >= injected && (!found || s.Return < firstReturn) {
-			firstReturn, found = s.Return, true
+			firstReturn = s.Return
+			found = true
 		}
 	}
 	return max(0, firstReturn-injected), found
@@ -66,6 +69,7 @@ func RecoveryTime(samples []OpSample, faultEnd, stablePeriod time.Duration, regi
 		if !ok {
 			return 0, false
 		}
+
 		failedAt, failed := lastFailure(samples, recovered, recovered+stablePeriod)
 		if !failed {
 			return recovered - faultEnd, len(samples) > 0 && samples[len(samples)-1].Return >= recovered+stablePeriod
@@ -81,6 +85,7 @@ func allRegionsServed(samples []OpSample, since time.Duration, regions []string)
 	for _, region := range regions {
 		pending[region] = true
 	}
+
 	at := since
 	for _, s := range samples {
 		if len(pending) == 0 {
@@ -133,6 +138,7 @@ func MaxUnavailability(samples []OpSample, from, to time.Duration, remote ...OpS
 		key := clientInRegion{s.Client, s.Region}
 		byClient[key] = append(byClient[key], s)
 	}
+
 	var longest Unavailability
 	for _, samples := range byClient {
 		if wait := longestWait(samples, remote, from, to); wait.Duration() > longest.Duration() {
@@ -145,29 +151,38 @@ func MaxUnavailability(samples []OpSample, from, to time.Duration, remote ...OpS
 // longestWait computes [MaxUnavailability] for one client. samples must be sorted by return time.
 func longestWait(samples, remote []OpSample, from, to time.Duration) Unavailability {
 	var longest Unavailability
-	lastServed, waitStart, waiting := from, time.Duration(0), false
+	var waitStart time.Duration
+	waiting := false
+	lastServed := from
+
 	endWait := func(at time.Duration) {
 		if wait := (Unavailability{samples[0].Client, samples[0].Region, waitStart, min(at, to)}); wait.Duration() > longest.Duration() {
 			longest = wait
 		}
 	}
+
 	for i, s := range samples {
 		if s.Return < from {
 			continue
 		}
+
 		for _, r := range remote {
 			if waiting && r.Client == s.Client {
 				waitStart += max(0, min(r.Return, s.Call)-max(r.Call, samples[i-1].Return))
 			}
 		}
+
 		if start := max(s.Call, lastServed); !waiting || start < waitStart {
-			waitStart, waiting = start, true
+			waitStart = start
+			waiting = true
 		}
 		if s.Served {
 			endWait(s.Return)
-			lastServed, waiting = s.Return, false
+			lastServed = s.Return
+			waiting = false
 		}
 	}
+
 	if waiting {
 		endWait(to)
 	}

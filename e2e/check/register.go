@@ -29,7 +29,8 @@ type request struct {
 func requestOf(op workload.Op) request {
 	r := request{desired: op.Desired}
 	if op.Expected != nil {
-		r.conditional, r.expected = true, *op.Expected
+		r.conditional = true
+		r.expected = *op.Expected
 	}
 	return r
 }
@@ -102,6 +103,7 @@ func (r register) unify(v version, actual int64) []register {
 		}
 		return []register{r}
 	}
+
 	first := actual - v.n
 	if first < 1 || v.variable == r.version.variable && first <= r.maxVersion {
 		return nil // a new row's version must exceed every earlier version of the key
@@ -116,6 +118,7 @@ func (r register) bind(variable int, value int64) register {
 		r.version = version{n: r.version.n + value}
 		r.maxVersion = max(r.maxVersion, r.version.n)
 	}
+
 	r.records = slices.Clone(r.records)
 	for i, record := range r.records {
 		if record.version.variable == variable {
@@ -135,6 +138,7 @@ func (r register) checkCondition(expected *int64) (match, mismatch []register) {
 	case *expected == 0, !r.hasRow():
 		return nil, []register{r}
 	}
+
 	match = r.unify(r.version, *expected)
 	if len(match) == 0 || !r.version.isKnown() {
 		mismatch = []register{r}
@@ -144,7 +148,9 @@ func (r register) checkCondition(expected *int64) (match, mismatch []register) {
 
 // updateRow changes the reaction of an existing row, and increments the version.
 func (r register) updateRow(desired storage.Reaction) register {
-	r.reaction, r.observers = desired, 0
+	r.reaction = desired
+	r.observers = 0
+
 	r.version.n++
 	if r.version.isKnown() {
 		r.maxVersion = r.version.n
@@ -155,7 +161,9 @@ func (r register) updateRow(desired storage.Reaction) register {
 // insertRow creates the key's row. The model cannot predict which version the database gives a new row, so it uses a
 // new placeholder for the version (see [version]).
 func (r register) insertRow(desired storage.Reaction) register {
-	r.reaction, r.observers = desired, 0
+	r.reaction = desired
+	r.observers = 0
+
 	r.variables++
 	r.version = version{variable: r.variables}
 	return r

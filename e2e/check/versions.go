@@ -23,6 +23,7 @@ func Versions(ops []workload.Op) []Violation {
 	for _, key := range keys {
 		repeatedKeys := repeatedIdempotencyKeys(partitions[key])
 		withResult := slices.DeleteFunc(partitions[key], func(op workload.Op) bool { return !op.HasResult() })
+
 		violations = append(violations, findReusedVersions(key, withResult)...)
 		violations = append(violations, findDoubleEffects(key, withResult)...)
 		violations = append(violations, findDecreasingVersions(key, withResult, repeatedKeys)...)
@@ -37,7 +38,9 @@ func findReusedVersions(key workload.Key, ops []workload.Op) []Violation {
 	report := func(detail string, ops ...workload.Op) {
 		violations = append(violations, Violation{Rule: VersionReused, Subject: key.String(), Detail: detail, Ops: ops})
 	}
-	observers, writers := map[int64]workload.Op{0: {}}, map[int64]workload.Op{}
+
+	observers := map[int64]workload.Op{0: {}}
+	writers := map[int64]workload.Op{}
 	for _, op := range ops {
 		v := op.Result.Version
 		switch first, ok := observers[v]; {
@@ -48,6 +51,7 @@ func findReusedVersions(key workload.Key, ops []workload.Op) []Violation {
 		case first.Result.Reaction != op.Result.Reaction:
 			report(fmt.Sprintf("version %d is both %s and %s", v, first.Result.Reaction, op.Result.Reaction), first, op)
 		}
+
 		if !op.Result.Changed {
 			continue
 		}
@@ -71,6 +75,7 @@ func findDoubleEffects(key workload.Key, ops []workload.Op) []Violation {
 		if op.Kind == workload.Get || op.IdempotencyKey == "" || op.Outcome != workload.OK {
 			continue
 		}
+
 		if earlier, ok := latest[op.IdempotencyKey]; ok && earlier.Result != op.Result {
 			violations = append(violations, Violation{
 				Rule: DoubleEffect, Subject: key.String(),
@@ -88,6 +93,7 @@ func findDoubleEffects(key workload.Key, ops []workload.Op) []Violation {
 func findDecreasingVersions(key workload.Key, ops []workload.Op, repeatedKeys map[string]bool) []Violation {
 	byReturn := slices.Clone(ops)
 	slices.SortStableFunc(byReturn, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
+
 	var violations []Violation
 	var highest workload.Op // has the highest version among the operations that have returned
 	for _, op := range ops {
@@ -97,6 +103,7 @@ func findDecreasingVersions(key workload.Key, ops []workload.Op, repeatedKeys ma
 			}
 			byReturn = byReturn[1:]
 		}
+
 		if !repeatedKeys[op.IdempotencyKey] && !mayFollowVersion(op.Result, highest.Result.Version) {
 			violations = append(violations, Violation{
 				Rule: VersionDecreased, Subject: key.String(),

@@ -22,17 +22,22 @@ import (
 // after the video was disabled, the service has a bug. [DisabledVideoCounts] detects that bug, and so does
 // [Linearizable] if Options.StateChanges is set.
 func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation {
-	disabled, active := disabledIntervals(changes), activeIntervals(changes)
+	disabled := disabledIntervals(changes)
+	active := activeIntervals(changes)
 	firstCalls := firstCallByRequest(ops)
+
 	var violations []Violation
 	for _, op := range ops {
 		if op.Kind != workload.Set {
 			continue
 		}
+
 		report := func(rule Rule, detail string) {
 			violations = append(violations, Violation{Rule: rule, Subject: op.Key.String(), Detail: detail, Ops: []workload.Op{op}})
 		}
-		if during, ok := enclosingInterval(disabled[op.Key.Video], op); ok && op.Outcome == workload.OK && firstCalls[requestIDOf(op)] >= during.from {
+
+		firstCall := firstCalls[requestIDOf(op)]
+		if during, ok := enclosingInterval(disabled[op.Key.Video], op); ok && op.Outcome == workload.OK && firstCall >= during.from {
 			report(AcceptedWhileDisabled, "the video was disabled "+during.String())
 		}
 		if during, ok := enclosingInterval(active[op.Key.Video], op); ok && op.Outcome == workload.VideoDisabled {
@@ -50,6 +55,7 @@ func DisabledVideoCounts(reads []workload.CountRead, changes []workload.StateCha
 		video storage.VideoID
 		interval
 	}
+
 	disabled := disabledIntervals(changes)
 	firstReads := map[videoInterval]workload.CountRead{}
 	violations := violationSet{}
@@ -58,14 +64,17 @@ func DisabledVideoCounts(reads []workload.CountRead, changes []workload.StateCha
 			if read.AsOf <= during.from || read.Return > during.to {
 				continue
 			}
+
 			key := videoInterval{read.Video, during}
 			if first, ok := firstReads[key]; !ok {
 				firstReads[key] = read
 			} else if first.Shown != read.Shown {
-				violations.add(ChangedWhileDisabled, read, 0, "%s had returned %s, and the video was disabled %s", first.Node, formatTally(first.Shown), during)
+				violations.add(ChangedWhileDisabled, read, 0,
+					"%s had returned %s, and the video was disabled %s", first.Node, formatTally(first.Shown), during)
 			}
 		}
 	}
+
 	return violations.sorted()
 }
 
@@ -138,6 +147,7 @@ func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]worklo
 			byVideo[c.Video] = append(byVideo[c.Video], c)
 		}
 	}
+
 	for _, changes := range byVideo {
 		slices.SortFunc(changes, func(a, b workload.StateChange) int { return cmp.Compare(a.Call, b.Call) })
 	}
@@ -154,16 +164,19 @@ func certainIntervals(changes []workload.StateChange, entersState func(workload.
 		if !entersState(c) || c.Outcome != workload.OK {
 			continue
 		}
+
 		end := maxTime
 		for _, other := range changes {
 			if !entersState(other) && (other.Outcome == workload.Unknown || other.Return >= c.Call) {
 				end = min(end, other.Call)
 			}
 		}
+
 		if start, ok := starts[end]; c.Return < end && (!ok || c.Return < start) {
 			starts[end] = c.Return
 		}
 	}
+
 	var intervals []interval
 	for _, end := range slices.Sorted(maps.Keys(starts)) {
 		intervals = append(intervals, interval{starts[end], end})
@@ -173,12 +186,15 @@ func certainIntervals(changes []workload.StateChange, entersState func(workload.
 
 // String formats the interval for a violation's detail, such as "from 1s to 2s".
 func (i interval) String() string {
-	from, to := i.from.String(), i.to.String()
+	from := i.from.String()
 	if i.from == minTime {
 		from = "the start"
 	}
+
+	to := i.to.String()
 	if i.to == maxTime {
 		to = "the end"
 	}
+
 	return fmt.Sprintf("from %s to %s", from, to)
 }

@@ -113,11 +113,13 @@ func (s violationSet) add(rule Rule, read workload.CountRead, size int64, format
 	key := violationKey{rule, read.Video, read.Node}
 	largest := s[key]
 	if largest.reads == 0 || size > largest.size {
-		largest.detail, largest.size = read.String(), size
+		largest.size = size
+		largest.detail = read.String()
 		if format != "" {
 			largest.detail += "; " + fmt.Sprintf(format, args...)
 		}
 	}
+
 	largest.reads++
 	s[key] = largest
 }
@@ -127,6 +129,7 @@ func (s violationSet) sorted() []Violation {
 	keys := slices.SortedFunc(maps.Keys(s), func(a, b violationKey) int {
 		return cmp.Or(cmp.Compare(a.video, b.video), cmp.Compare(a.rule, b.rule), cmp.Compare(a.node, b.node))
 	})
+
 	var violations []Violation
 	for _, key := range keys {
 		largest := s[key]

@@ -26,7 +26,8 @@ const (
 // change.
 const activityQuery = `SELECT (SELECT count(*) FROM pg_stat_activity
 	WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0
-	OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),
+	OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot)
+		WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),
 	(SELECT sum(next_offset)::INT8 FROM slots)`
 
 var errNotIdle = errors.New("the database did not become idle: nodes still write, or the projection lags")
@@ -36,20 +37,25 @@ var errNotIdle = errors.New("the database did not become idle: nodes still write
 func Settle(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, errNotIdle)
 	defer cancel()
+
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return fmt.Errorf("waiting for the database to become idle: %w", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the connection only reads
+
 	var lastOffsets int64
 	for idleSince := time.Now(); time.Since(idleSince) < idlePeriod; {
 		if !storage.Sleep(ctx, pollInterval) {
 			return errors.Join(context.Cause(ctx), err)
 		}
+
 		var busy bool
 		var offsets int64
-		if err = conn.QueryRow(ctx, activityQuery).Scan(&busy, &offsets); err != nil || busy || offsets != lastOffsets {
-			lastOffsets, idleSince = offsets, time.Now()
+		err = conn.QueryRow(ctx, activityQuery).Scan(&busy, &offsets)
+		if err != nil || busy || offsets != lastOffsets {
+			lastOffsets = offsets
+			idleSince = time.Now()
 		}
 	}
 	return nil

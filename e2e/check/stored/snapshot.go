@@ -4,7 +4,6 @@ package stored
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -27,6 +26,7 @@ func SnapshotSince(ctx context.Context, url string, from map[storage.Slot]int64,
 		return snap, fmt.Errorf("connecting to read a snapshot: %w", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the connection only reads
+
 	snap = check.Snapshot{Shards: map[check.ShardKey]storage.Tally{}, Heads: map[storage.Slot]int64{}}
 	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if err := readLog(ctx, tx, from, &snap); err != nil {
@@ -45,6 +45,7 @@ func KeepDeletedChanges(ctx context.Context, url string) error {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the statements have committed
+
 	_, err = conn.Exec(ctx, `CREATE TABLE deleted_changes (LIKE changes INCLUDING INDEXES);
 		CREATE VIEW all_changes AS TABLE changes UNION ALL TABLE deleted_changes;
 		CREATE FUNCTION keep_change() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO deleted_changes SELECT OLD.*; RETURN NULL; END';
@@ -59,15 +60,18 @@ func readLog(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, snap *
 	var next int64
 	err := forEachRow(ctx, tx, `SELECT slot, next_offset FROM slots`, nil, []any{&slot, &next}, func() {
 		snap.Heads[slot] = next
-		slots, offsets = append(slots, int64(slot)), append(offsets, from[slot])
+		slots = append(slots, int64(slot))
+		offsets = append(offsets, from[slot])
 	})
 	if err != nil {
 		return err
 	}
+
 	var table string
 	if err := tx.QueryRow(ctx, "SELECT coalesce(to_regclass('all_changes')::TEXT, 'changes')").Scan(&table); err != nil {
 		return err
 	}
+
 	var c check.Change
 	var began time.Time
 	return forEachRow(ctx, tx, `SELECT slot, log_offset, video_id, user_id, previous, next, version, counter_slot, changed_at
@@ -90,14 +94,19 @@ func readVideos(ctx context.Context, tx pgx.Tx, prefix string, snap *check.Snaps
 	if err != nil {
 		return err
 	}
+
 	var k check.ShardKey
 	var tally storage.Tally
 	err = forEachRow(ctx, tx, `SELECT video_id, counter_slot, likes, dislikes
 		FROM counter_shards WHERE left(video_id, length($1)) = $1`, []any{prefix},
 		[]any{&k.Video, &k.Slot, &tally.Likes, &tally.Dislikes},
 		func() { snap.Shards[k] = tally })
-	return errors.Join(err, forEachRow(ctx, tx, `SELECT video_id, counter_slot FROM audits WHERE left(video_id, length($1)) = $1`, []any{prefix},
-		[]any{&k.Video, &k.Slot}, func() { snap.Repaired = append(snap.Repaired, k) }))
+	if err != nil {
+		return err
+	}
+
+	return forEachRow(ctx, tx, `SELECT video_id, counter_slot FROM audits WHERE left(video_id, length($1)) = $1`, []any{prefix},
+		[]any{&k.Video, &k.Slot}, func() { snap.Repaired = append(snap.Repaired, k) })
 }
 
 // forEachRow runs a query. For each row, it scans the columns into dest and then calls onRow.
