@@ -51,10 +51,12 @@ func (a *Authenticator) Authorize(ctx context.Context, access Access, header htt
 	case access == AccessNone:
 		return nil, errClosed
 	}
+
 	caller, err := a.Identify(ctx, header)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := a.checkAccess(access, caller); err != nil {
 		return nil, err
 	}
@@ -72,15 +74,18 @@ func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, head
 	if HasToken(credentials) && access == AccessPublic {
 		access = AccessUserOrService
 	}
+
 	ctx, err := a.Authorize(ctx, access, header)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if access != AccessPublic {
 		a.scheduleTokenCheck(ctx, credentials, cancel)
 	}
+
 	err = serve(ctx)
 	return cmp.Or(context.Cause(ctx), err)
 }
@@ -94,6 +99,7 @@ func (a *Authenticator) scheduleTokenCheck(ctx context.Context, credentials http
 		if ctx.Err() != nil {
 			return
 		}
+
 		if _, err := a.Identify(ctx, credentials); err != nil {
 			cancel(err)
 			return

@@ -63,10 +63,12 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
+
 	cache, err := otter.New(&otter.Options[tokenHash, verifiedToken]{MaximumWeight: maxCacheBytes, Weigher: weighToken})
 	if err != nil {
 		return nil, fmt.Errorf("create the token cache: %w", err)
 	}
+
 	return &Authenticator{
 		cfg:   cfg,
 		errs:  newConfiguredErrors(cfg),
@@ -86,6 +88,7 @@ func (a *Authenticator) Identify(ctx context.Context, header http.Header) (Calle
 	if err != nil {
 		return Caller{}, err
 	}
+
 	hash := hashToken(token)
 	if cached, ok := a.cache.GetIfPresent(hash); ok && a.keysUnchanged(cached) {
 		if a.expired(cached.expires, time.Now()) {
@@ -93,10 +96,12 @@ func (a *Authenticator) Identify(ctx context.Context, header http.Header) (Calle
 		}
 		return cached.caller, nil
 	}
+
 	verified, err := a.verify(ctx, token)
 	if err != nil {
 		return Caller{}, err
 	}
+
 	if !verified.caller.visitor { // visitors' tokens are cheap to verify, and must not evict the tokens of signed-in users
 		a.cache.Set(hash, verified)
 	}
@@ -124,6 +129,7 @@ func bearerToken(header http.Header) (string, error) {
 	if len(values) == 0 {
 		return "", errNoToken
 	}
+
 	scheme, token, _ := strings.Cut(values[0], " ")
 	token = strings.Trim(token, " ")
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
@@ -139,18 +145,22 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	if err != nil {
 		return verifiedToken{}, err
 	}
+
 	method := jwt.GetSigningMethod(signed.header.algorithm)
 	if method == nil || guard.Algorithms && !slices.Contains(a.cfg.Algorithms, signed.header.algorithm) {
 		return verifiedToken{}, a.errs.algorithm
 	}
+
 	keys, visitor, err := a.verifySignature(ctx, method, signed)
 	if err != nil {
 		return verifiedToken{}, err
 	}
+
 	claims, err := parseClaims(signed.payload, a.cfg.UserClaim)
 	if err != nil {
 		return verifiedToken{}, err
 	}
+
 	if visitor {
 		return a.verifyVisitor(claims)
 	}
@@ -164,27 +174,34 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 // HMAC signature. The result [visitor] reports whether the token was issued to a browser without an account.
 //
 // Never check an HMAC signature against a public key: an attacker knows that key, and could sign tokens with it.
-func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (keys *keySet, visitor bool, err error) {
+func (a *Authenticator) verifySignature(
+	ctx context.Context, method jwt.SigningMethod, signed signedToken,
+) (keys *keySet, visitor bool, err error) {
 	if _, isHMAC := method.(*jwt.SigningMethodHMAC); isHMAC {
 		visitor, err = a.verifyHMAC(method, signed)
-	} else {
-		keys, err = a.keys.verify(ctx, method, signed)
+		return nil, visitor, err
 	}
-	return keys, visitor, err
+
+	keys, err = a.keys.verify(ctx, method, signed)
+	return keys, false, err
 }
 
 // verifyHMAC checks a signature against Config.Secret, Config.SecondSecret and the [visitorKey] of each. It returns
 // true if a visitorKey matches, which means that the token belongs to a visitor: a browser without an account.
 func (a *Authenticator) verifyHMAC(method jwt.SigningMethod, signed signedToken) (visitor bool, err error) {
 	for _, secret := range [][]byte{a.cfg.Secret, a.cfg.SecondSecret} {
-		switch {
-		case len(secret) == 0: // not configured; any client could sign with an empty key
-		case method.Verify(signed.input, signed.signature, secret) == nil:
+		if len(secret) == 0 {
+			continue // not configured; any client could sign with an empty key
+		}
+
+		if method.Verify(signed.input, signed.signature, secret) == nil {
 			return false, nil
-		case method.Verify(signed.input, signed.signature, visitorKey(secret)) != nil:
-		case !a.cfg.Visitors:
-			return false, errVisitorsOff
-		default:
+		}
+
+		if method.Verify(signed.input, signed.signature, visitorKey(secret)) == nil {
+			if !a.cfg.Visitors {
+				return false, errVisitorsOff
+			}
 			return true, nil
 		}
 	}

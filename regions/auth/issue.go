@@ -33,6 +33,7 @@ func IssueToken(secret []byte, claims Claims, ttl time.Duration) (string, error)
 	if err := checkIssuable(secret, claims, ttl); err != nil {
 		return "", fmt.Errorf("issue a token: %w", err)
 	}
+
 	now := time.Now()
 	fields := jwt.MapClaims{"iat": now.Unix(), "exp": now.Add(ttl + time.Second - time.Nanosecond).Unix()}
 	for name, value := range map[string]string{"sub": claims.Subject, "iss": claims.Issuer, "scope": strings.Join(claims.Scopes, " ")} {
@@ -46,6 +47,7 @@ func IssueToken(secret []byte, claims Claims, ttl time.Duration) (string, error)
 	if len(claims.Audience) > 0 {
 		fields["aud"] = claims.Audience
 	}
+
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, fields).SignedString(secret)
 	if err != nil {
 		return "", fmt.Errorf("issue a token: %w", err)
@@ -58,15 +60,18 @@ func checkIssuable(secret []byte, claims Claims, ttl time.Duration) error {
 	if len(secret) < minSecretBytes {
 		errs = append(errs, fmt.Errorf("the secret has %d bytes, want at least %d", len(secret), minSecretBytes))
 	}
+
 	needsSubject := len(claims.Scopes) == 0 || slices.Contains(claims.Scopes, ScopeAdmin)
 	if _, ok := storage.EncodeUserID(claims.Subject); !ok && (claims.Subject != "" || needsSubject) {
 		errs = append(errs, fmt.Errorf("want a user of %s, have %d bytes", storage.UserIDRule, len(claims.Subject)))
 	}
+
 	for _, scope := range claims.Scopes {
 		if !validScope(scope) {
 			errs = append(errs, fmt.Errorf("scope %q: want printable ASCII characters, without space, quote and backslash", scope))
 		}
 	}
+
 	if ttl <= 0 {
 		errs = append(errs, fmt.Errorf("lifetime %s: want more than 0", ttl))
 	}

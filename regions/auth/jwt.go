@@ -51,6 +51,7 @@ func splitToken(token string) (signedToken, error) {
 	if len(parts) != 3 {
 		return signedToken{}, errMalformed
 	}
+
 	var raw [3][]byte
 	for i, part := range parts {
 		decoded, err := base64.RawURLEncoding.Strict().DecodeString(part)
@@ -59,10 +60,12 @@ func splitToken(token string) (signedToken, error) {
 		}
 		raw[i] = decoded
 	}
+
 	header, err := parseHeader(raw[0])
 	if err != nil {
 		return signedToken{}, err
 	}
+
 	input := token[:len(parts[0])+1+len(parts[1])]
 	return signedToken{header: header, input: input, payload: raw[1], signature: raw[2]}, nil
 }
@@ -77,6 +80,7 @@ func parseHeader(raw []byte) (tokenHeader, error) {
 	if _, ok := fields["crit"]; ok {
 		return tokenHeader{}, errCritical
 	}
+
 	algorithm, algOK := asString(fields["alg"])
 	keyID, kidOK := optional(fields, "kid", asString)
 	if !algOK || !kidOK {
@@ -85,6 +89,7 @@ func parseHeader(raw []byte) (tokenHeader, error) {
 	if typ, ok := fields["typ"]; ok && !isAccessTokenType(typ) {
 		return tokenHeader{}, errType
 	}
+
 	_, hasKeyID := fields["kid"]
 	return tokenHeader{algorithm: algorithm, keyID: keyID, hasKeyID: hasKeyID}, nil
 }
@@ -105,6 +110,7 @@ func parseClaims(raw []byte, userClaim string) (claims, error) {
 	if _, ok := fields["exp"]; !ok {
 		return claims{}, errNoExpiry
 	}
+
 	var c claims
 	var subOK, issOK, audOK bool
 	c.subject, subOK = optional(fields, "sub", asString)
@@ -116,6 +122,7 @@ func parseClaims(raw []byte, userClaim string) (claims, error) {
 	if user, ok := asString(fields[userClaim]); ok {
 		c.user = user
 	}
+
 	var expOK, nbfOK, iatOK bool
 	c.expires, expOK = optional(fields, "exp", asTime)
 	c.notBefore, nbfOK = optional(fields, "nbf", asTime)
@@ -123,12 +130,14 @@ func parseClaims(raw []byte, userClaim string) (claims, error) {
 	if !expOK || !nbfOK || !iatOK {
 		return claims{}, errBadTime
 	}
+
 	scope, scopeOK := optional(fields, "scope", asScopes)
 	scp, scpOK := optional(fields, "scp", asScopes)
 	if !scopeOK || !scpOK {
 		return claims{}, errBadScopes
 	}
 	c.scopes = append(scope, scp...)
+
 	return c, nil
 }
 
@@ -170,16 +179,19 @@ func asStrings(raw jsontext.Value) ([]string, bool) {
 	if one, ok := asString(raw); ok {
 		return []string{one}, true
 	}
+
 	var elements []jsontext.Value
 	if len(raw) == 0 || raw[0] != '[' || json.Unmarshal(raw, &elements) != nil {
 		return nil, false
 	}
+
 	all := make([]string, len(elements))
 	for i, element := range elements {
-		var ok bool
-		if all[i], ok = asString(element); !ok {
+		text, ok := asString(element)
+		if !ok {
 			return nil, false
 		}
+		all[i] = text
 	}
 	return all, true
 }

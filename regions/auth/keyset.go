@@ -69,6 +69,7 @@ func (s *keySet) verify(method jwt.SigningMethod, token signedToken) error {
 		if bothHaveID && key.id != token.header.keyID || !key.allows(method) {
 			continue
 		}
+
 		if method.Verify(token.input, token.signature, key.key) == nil {
 			return nil
 		}
@@ -89,6 +90,7 @@ func parseKeySet(document []byte) ([]publicKey, error) {
 	if len(*set.Keys) > maxKeys {
 		return nil, fmt.Errorf("want at most %d keys, have %d", maxKeys, len(*set.Keys))
 	}
+
 	var keys []publicKey
 	for _, raw := range *set.Keys {
 		if key, ok := parseKey(raw); ok {
@@ -100,15 +102,21 @@ func parseKeySet(document []byte) ([]publicKey, error) {
 
 func parseKey(raw json.RawMessage) (publicKey, bool) {
 	var fields jwkset.JWKMarshal
-	if json.Unmarshal(raw, &fields) != nil || !isSignatureKey(fields) {
+	if err := json.Unmarshal(raw, &fields); err != nil || !isSignatureKey(fields) {
 		return publicKey{}, false
 	}
+
 	// Remove the certificate fields. This package does not use them, and jwkset might fetch the URL in x5u.
-	fields.X5U, fields.X5C, fields.X5T, fields.X5TS256 = "", nil, "", ""
+	fields.X5U = ""
+	fields.X5C = nil
+	fields.X5T = ""
+	fields.X5TS256 = ""
+
 	jwk, err := jwkset.NewJWKFromMarshal(fields, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 	if err != nil {
 		return publicKey{}, false
 	}
+
 	key := publicKey{id: fields.KID, algorithm: fields.ALG.String(), key: jwk.Key()}
 	return key, slices.ContainsFunc(supportedAlgorithms(), func(name string) bool { return key.supports(jwt.GetSigningMethod(name)) })
 }

@@ -24,6 +24,7 @@ func fileReader(path string) func(context.Context) ([]byte, error) {
 			return nil, fmt.Errorf("read the key set: %w", err)
 		}
 		defer file.Close()
+
 		return readKeySet(file)
 	}
 }
@@ -56,9 +57,11 @@ func urlReader(transport *http.Transport, rawURL string) func(context.Context) (
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	errTimeout := fmt.Errorf("the fetch took longer than %s", fetchTimeout)
+
 	return func(ctx context.Context) ([]byte, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, errTimeout)
 		defer cancel()
+
 		document, err := fetch(ctx, client, rawURL)
 		if err != nil && ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -74,6 +77,7 @@ func fetch(ctx context.Context, client *http.Client, rawURL string) ([]byte, err
 		return nil, errors.New("the URL is invalid")
 	}
 	req.Header.Set("Accept", "application/jwk-set+json, application/json")
+
 	resp, err := client.Do(req)
 	if err != nil {
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
@@ -82,6 +86,7 @@ func fetch(ctx context.Context, client *http.Client, rawURL string) ([]byte, err
 		return nil, fmt.Errorf("fetch the key set: %w", err)
 	}
 	defer resp.Body.Close()
+
 	switch {
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:
 		return nil, fmt.Errorf("the server redirects (status %d), and redirects are not followed: configure the final URL", resp.StatusCode)

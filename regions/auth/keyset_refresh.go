@@ -32,9 +32,13 @@ const (
 	fileCooldown = time.Second
 )
 
-var errNoUsableKeys = errors.New("no key of the set can verify tokens: want signature keys of type RSA (at least 2048 bits), P-256, P-384, P-521 or Ed25519")
+var errNoUsableKeys = errors.New("no key of the set can verify tokens: " +
+	"want signature keys of type RSA (at least 2048 bits), P-256, P-384, P-521 or Ed25519")
 
 // keyring holds the current public keys of all key sources. It is safe for concurrent use.
+//
+// The HTTP client of jwkset, which keyfunc wraps, cannot replace keyring. That client keeps revoked keys if the new
+// set has one invalid key. It also reports an unknown key, and not an outage, while the issuer is down.
 type keyring struct {
 	sources   []*keySource
 	transport *http.Transport
@@ -76,25 +80,39 @@ func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring
 	r := &keyring{transport: newKeyTransport()}
 	r.ctx, r.stop = context.WithCancel(context.Background()) //nolint:forbidigo // Run cancels it
 	r.current.Store(&keySet{incomplete: cfg.hasKeySet()})
+
 	r.loads = promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "likewise_regions_key_loads_total",
-		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). While loads fail, the node rejects new keys and still accepts revoked keys.",
+		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). " +
+			"While loads fail, the node rejects new keys and still accepts revoked keys.",
 	}, []string{"source", "outcome"})
+
 	if cfg.JWKSFile != "" {
 		r.sources = append(r.sources, &keySource{
-			required: true, kind: "file", location: cfg.JWKSFile, read: fileReader(cfg.JWKSFile),
-			interval: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSRefresh),
+			required: true,
+			kind:     "file",
+			location: cfg.JWKSFile,
+			read:     fileReader(cfg.JWKSFile),
+			interval: min(fileRefresh, cfg.JWKSRefresh),
+			cooldown: min(fileCooldown, cfg.JWKSRefresh),
 		})
 	}
 	if cfg.JWKSURL != "" {
 		r.sources = append(r.sources, &keySource{
-			kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL),
-			interval: cfg.JWKSRefresh, cooldown: min(urlCooldown, cfg.JWKSRefresh),
+			kind:     "url",
+			location: redactURL(cfg.JWKSURL),
+			read:     urlReader(r.transport, cfg.JWKSURL),
+			interval: cfg.JWKSRefresh,
+			cooldown: min(urlCooldown, cfg.JWKSRefresh),
 		})
 	}
+
 	for _, s := range r.sources {
-		s.ring, s.log, s.rescheduled = r, log.With(zap.String("keys_from", s.location)), make(chan time.Time, 1)
+		s.ring = r
+		s.log = log.With(zap.String("keys_from", s.location))
+		s.rescheduled = make(chan time.Time, 1)
 	}
+
 	if cfg.hasKeySet() && len(cfg.Audience) == 0 {
 		log.Warn("no audience is configured: this node also accepts tokens that were issued for other services")
 	}
@@ -146,6 +164,7 @@ func (a *Authenticator) Run(ctx context.Context) {
 	for _, s := range a.keys.sources {
 		wg.Go(s.run)
 	}
+
 	<-ctx.Done()
 	a.keys.stop()
 	wg.Wait()
@@ -209,7 +228,10 @@ func (r *keyring) reload(ctx context.Context) error {
 func (r *keyring) setKeys(source *keySource, keys []publicKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	source.keys, source.loaded = keys, true
+
+	source.keys = keys
+	source.loaded = true
+
 	all := &keySet{}
 	for _, s := range r.sources {
 		all.keys = append(all.keys, s.keys...)
@@ -239,10 +261,12 @@ func (s *keySource) run() {
 		select {
 		case next = <-s.rescheduled:
 		case <-time.After(time.Until(next)):
-			next, _ = (<-s.refresh()).Val.(time.Time)
+			result := <-s.refresh()
+			next, _ = result.Val.(time.Time)
 		case <-s.ring.ctx.Done():
 		}
 	}
+
 	<-s.refresh() // wait for a load that a request has started
 }
 
@@ -251,6 +275,7 @@ func (s *keySource) run() {
 func (s *keySource) load(ctx context.Context) {
 	s.lastLoad = time.Now()
 	err := s.update(ctx)
+
 	switch {
 	case err != nil && s.lastErr == nil && s.document != nil:
 		s.log.Warn("cannot load the issuer's keys; the previous keys stay in use", zap.Error(err))
@@ -259,9 +284,12 @@ func (s *keySource) load(ctx context.Context) {
 	case err == nil && s.lastErr != nil:
 		s.log.Info("loading the issuer's keys works again")
 	}
-	outcome, delay := "ok", s.interval
+
+	outcome := "ok"
+	delay := s.interval
 	if err != nil {
-		outcome, delay = "error", s.cooldown*5/4 // longer than the cooldown even with jitter
+		outcome = "error"
+		delay = s.cooldown * 5 / 4 // longer than the cooldown even with jitter
 	}
 	s.ring.loads.WithLabelValues(s.kind, outcome).Inc()
 
@@ -284,6 +312,7 @@ func (s *keySource) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	keys, err := parseKeySet(document)
 	switch {
 	case err != nil:
@@ -297,6 +326,7 @@ func (s *keySource) update(ctx context.Context) error {
 	default:
 		s.log.Warn("the issuer has revoked all its keys: this node rejects the issuer's tokens")
 	}
+
 	s.document = document
 	s.ring.setKeys(s, keys)
 	return nil

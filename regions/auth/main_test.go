@@ -11,10 +11,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// [guarded] is false while TestNegativeControls has switched off a guard, which is one of the node's safety checks.
+// [guarded] is false while TestWithoutGuards has switched off a guard, which is one of the node's safety checks.
 var guarded = true
 
-// requireGuard asserts a condition that a guard (a safety check) ensures. While TestNegativeControls has switched the
+// requireGuard asserts a condition that a guard (a safety check) ensures. While TestWithoutGuards has switched the
 // guard off, requireGuard asserts the opposite: the condition must be false.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()

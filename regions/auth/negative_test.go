@@ -8,9 +8,9 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls shows that each guard (a safety check) is needed. It switches the guard off and runs the guard's
+// TestWithoutGuards shows that each guard (a safety check) is needed. It switches the guard off and runs the guard's
 // test, which must then observe the violation that the guard normally prevents.
-func TestNegativeControls(t *testing.T) {
+func TestWithoutGuards(t *testing.T) {
 	for name, c := range map[string]struct {
 		guard *bool
 		test  func(*testing.T)

@@ -48,6 +48,7 @@ func (a *Authenticator) RenewVisitorToken(ctx context.Context, header http.Heade
 	if !caller.IsVisitor() {
 		return "", errNeedsVisitor
 	}
+
 	return a.signVisitorToken(caller.Subject)
 }
 

@@ -28,7 +28,13 @@ func newBuckets(size int, period time.Duration) *buckets {
 	if size == 0 {
 		return nil
 	}
-	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
+
+	return &buckets{
+		size:     size,
+		refill:   rate.Limit(float64(size) / period.Seconds()),
+		seed:     maphash.MakeSeed(),
+		byClient: otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients}),
+	}
 }
 
 // bucket is one client's token bucket. [mu] is held while a call reads the clock and passes the time to [tokens].
@@ -41,6 +47,7 @@ type bucket struct {
 func (b *bucket) take(n int, refill rate.Limit) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.tokens.Limit() != refill {
 		b.tokens.SetLimit(refill)
 	}
@@ -65,11 +72,16 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 	if b == nil || tokens == 0 {
 		return reservation{}
 	}
-	found, refill := b.bucketOf(client), b.refill*rate.Limit(share)
+
+	found := b.bucketOf(client)
+	refill := b.refill * rate.Limit(share)
 	tokens = min(tokens, b.size) // a full bucket allows any call
-	if found.take(tokens, refill) {
+
+	taken := found.take(tokens, refill)
+	if taken {
 		return reservation{takenFrom: found, tokens: tokens}
 	}
+
 	missing := max(0, float64(tokens)-found.tokens.Tokens())
 	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
 }
@@ -79,8 +91,12 @@ func (b *buckets) takeFromUpperHalf(client string, tokens int) bool {
 	if b == nil {
 		return true
 	}
+
 	found := b.bucketOf(client)
-	return found.tokens.Tokens() >= float64(tokens+b.size/2) && found.take(tokens, b.refill)
+	if found.tokens.Tokens() < float64(tokens+b.size/2) {
+		return false
+	}
+	return found.take(tokens, b.refill)
 }
 
 // bucketOf returns a client's bucket. A new client gets a full bucket.

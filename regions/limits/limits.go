@@ -105,6 +105,7 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 		l.userErasures = perSecond(erasuresPerSecond)
 		l.visitorErasures = perSecond(erasuresPerSecond / 2)
 	}
+
 	for _, limit := range storage.AllLimits() {
 		l.refusals.WithLabelValues(string(limit))
 	}
@@ -145,7 +146,9 @@ type writeBuckets struct {
 // charge takes a write's tokens from the client's buckets, calls commit, and refunds the tokens that the write did not
 // need. The parameter waiting limits the client's writes in flight. If an empty bucket causes a refusal, the error's
 // RetryAfter is at least the time until that bucket has enough tokens.
-func (b writeBuckets) charge(ctx context.Context, client string, set storage.Set, waiting *waitingWrites, commit SetFunc) (storage.Result, error) {
+func (b writeBuckets) charge(
+	ctx context.Context, client string, set storage.Set, waiting *waitingWrites, commit SetFunc,
+) (storage.Result, error) {
 	mayUse := storage.Usage{Reaction: set.Desired != storage.None, Key: set.IdempotencyKey != ""}
 
 	var reaction reservation
@@ -185,9 +188,12 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, string(set.User), set, commit)
 	}
+
 	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // also if OverLimit is set, to get RetryAfter
 	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
+
 	result, err := l.committing.admit(ctx, string(set.User), set, commit)
+
 	reaction.refundIfUnused(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
 		over.RetryAfter = max(over.RetryAfter, reaction.wait)
@@ -238,10 +244,12 @@ func (l *Limiter) chargeErasure(ctx context.Context, client string, shared *buck
 	if token.wait > 0 {
 		return l.refuse(ctx, storage.LimitErasures, token.wait)
 	}
+
 	if wait := shared.take("", 1).wait; wait > 0 {
 		token.refundIfUnused(false, nil)
 		return l.refuse(ctx, storage.LimitErasures, wait)
 	}
+
 	err := erase()
 	used := err == nil || errors.Is(ctx.Err(), context.Canceled) && errors.Is(err, storage.ErrOutcomeUnknown)
 	token.refundIfUnused(used, nil)
@@ -250,6 +258,7 @@ func (l *Limiter) chargeErasure(ctx context.Context, client string, shared *buck
 
 func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter time.Duration) error {
 	l.refusals.WithLabelValues(string(limit)).Inc()
+
 	delay := refusalDelay
 	if deadline, ok := ctx.Deadline(); ok {
 		delay = min(delay, time.Until(deadline)/2)
@@ -257,5 +266,6 @@ func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter ti
 	if limit != storage.LimitWaitingWrites { // this refusal costs no transaction
 		storage.Sleep(ctx, delay)
 	}
+
 	return &storage.LimitError{Limit: limit, RetryAfter: retryAfter}
 }

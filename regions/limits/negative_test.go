@@ -10,7 +10,7 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-func TestNegativeCommittingNodeAcceptsEveryLikeWithoutItsRateLimit(t *testing.T) {
+func TestWithoutHomeLimitNodeAcceptsEveryLike(t *testing.T) {
 	guard.HomeLimit = false
 	defer func() { guard.HomeLimit = true }()
 	require.Equal(t, 200, unmarkedOf200(t, decideAlone))

@@ -19,6 +19,7 @@ func ParseProxies(values []string) (proxies Proxies, err error) {
 	if slices.Equal(values, []string{"none"}) {
 		return Proxies{}, nil
 	}
+
 	for _, value := range values {
 		network, err := netip.ParsePrefix(value)
 		if addr, notAddr := netip.ParseAddr(value); notAddr == nil {
@@ -48,14 +49,17 @@ func (p Proxies) Client(remoteAddr string, header http.Header) string {
 	if p == nil {
 		return ""
 	}
+
+	hops := strings.Split(strings.Join(header.Values("X-Forwarded-For"), ","), ",")
 	addr := parseAddr(remoteAddr)
-	for _, hop := range slices.Backward(strings.Split(strings.Join(header.Values("X-Forwarded-For"), ","), ",")) {
+	for _, hop := range slices.Backward(hops) {
 		sender := parseAddr(strings.TrimSpace(hop))
 		if !sender.IsValid() || !slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(addr) }) {
 			break
 		}
 		addr = sender
 	}
+
 	return Network(addr).String()
 }
 

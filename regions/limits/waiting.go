@@ -25,16 +25,20 @@ func (w *waitingWrites) admit(ctx context.Context, client string, set storage.Se
 	if w.limit == 0 {
 		return commit(ctx, set)
 	}
-	if !w.add(client, 1) {
+
+	admitted := w.add(client, 1)
+	if !admitted {
 		return storage.Result{}, &storage.LimitError{Limit: storage.LimitWaitingWrites, RetryAfter: refusalDelay}
 	}
 	defer w.add(client, -1)
+
 	return commit(ctx, set)
 }
 
 func (w *waitingWrites) add(client string, n int) (ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	switch sum := w.byClient[client] + n; {
 	case sum > w.limit:
 		return false

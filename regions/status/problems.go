@@ -33,6 +33,7 @@ func (r *Report) findProblems() {
 	for _, region := range r.Regions {
 		nodes = append(nodes, region.Nodes...)
 	}
+
 	r.checkDatabase(nodes)
 	r.checkRegions()
 	r.checkStates(nodes)
@@ -53,12 +54,18 @@ func (r *Report) addForNodes(nodes []Node, advice string, fault func(Health) str
 		if n.Health == nil {
 			continue
 		}
-		if text := fault(*n.Health); text != "" {
-			if names[text] = append(names[text], n.Name); len(names[text]) == 1 {
-				faults = append(faults, text)
-			}
+
+		text := fault(*n.Health)
+		if text == "" {
+			continue
 		}
+
+		if names[text] == nil {
+			faults = append(faults, text)
+		}
+		names[text] = append(names[text], n.Name)
 	}
+
 	for _, text := range faults {
 		r.add(advice, "%s: %s", strings.Join(names[text], ", "), text)
 	}
@@ -74,9 +81,11 @@ func when(condition bool, text string) string { //nolint:revive // the parameter
 func (r *Report) checkDatabase(nodes []Node) {
 	const advice = "Check the primary and the network. Cached counts are still served."
 	r.addForNodes(nodes, advice, func(h Health) string { return when(h.Outage > maxOutage, "the database accepts no writes") })
+
 	if r.Database.Error != "" {
 		r.add("Check the database and the node's log.", "%s cannot read the database: %s", r.Reporter, r.Database.Error)
 	}
+
 	r.addForNodes(nodes, "Give all nodes the same database.", func(h Health) string {
 		return when(h.TopologyConflicts > 0, "another node uses a different database")
 	})
@@ -95,6 +104,7 @@ func (r *Report) checkRegions() {
 func (r *Report) checkStates(nodes []Node) {
 	before := len(r.Problems)
 	seedMissing := slices.ContainsFunc(nodes, func(n Node) bool { return n.Health != nil && n.Health.SeedsMissing > 0 })
+
 	for _, n := range nodes {
 		switch {
 		case n.State == routing.Dead.String():
@@ -109,6 +119,7 @@ func (r *Report) checkStates(nodes []Node) {
 			r.Notes = append(r.Notes, n.Name+" is "+n.State)
 		}
 	}
+
 	if len(r.Problems) == before { // gossip forgets a stopped node after some minutes
 		r.addForNodes(nodes, "Start the missing node, or correct --join and --gossip-key.", func(h Health) string {
 			return when(h.SeedsMissing > 0, "an address in --join has no node")
@@ -120,9 +131,11 @@ func (r *Report) checkHealth(nodes []Node) {
 	r.addForNodes(nodes, `Search the node's log for "call failed".`, func(h Health) string {
 		return when(h.CallsFailing > maxOutage && h.Outage <= maxOutage, "calls keep failing") // an outage is its own problem
 	})
+
 	r.addForNodes(nodes, "Check --jwks-url or --jwks-file. Tokens with a new key get 503.", func(h Health) string {
 		return when(h.KeysError != "", "cannot load the token issuer's keys: "+h.KeysError)
 	})
+
 	r.addForNodes(nodes, "Run SELECT pg_wal_replay_resume() on the standby.", func(h Health) string {
 		return when(h.Follower == "paused", "the standby's replay is paused")
 	})
@@ -133,6 +146,7 @@ func (r *Report) checkHealth(nodes []Node) {
 	r.addForNodes(nodes, "The node's log says why. Counts come from the primary.", func(h Health) string {
 		return when(!slices.Contains([]string{"", "up", "lagging", "paused"}, h.Follower), "the follower is unusable ("+h.Follower+")")
 	})
+
 	r.addForNodes(nodes, "Replace the certificate's files. The node reloads them.", func(h Health) string {
 		return when(h.CertificateDays != nil && *h.CertificateDays < minCertificateDays, "a certificate has less than two weeks left")
 	})
@@ -140,11 +154,14 @@ func (r *Report) checkHealth(nodes []Node) {
 
 func (r *Report) checkJobs(nodes []Node) {
 	if lag := r.Database.ProjectionLag; lag > maxCountLag {
-		r.add("Read the nodes' logs, and look for locks on the table cursors.", "the projection is %s behind: counts lack new reactions", FormatSeconds(lag))
+		r.add("Read the nodes' logs, and look for locks on the table cursors.",
+			"the projection is %s behind: counts lack new reactions", FormatSeconds(lag))
 	}
+
 	if lag := r.Database.ErasureLag; lag > maxErasureLag {
 		r.add("Read the nodes' logs.", "an erasure has been pending for %s", FormatSeconds(lag))
 	}
+
 	r.addForNodes(nodes, "Read the node's log. Check its right to delete, and --sweep-rate.", func(h Health) string {
 		return when(h.RetentionLag > maxRetentionLag, "retention is over an hour behind")
 	})
@@ -153,12 +170,16 @@ func (r *Report) checkJobs(nodes []Node) {
 // checkVersions names the ready nodes that do not run the most common version.
 func (r *Report) checkVersions(nodes []Node) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.State != routing.Ready.String() })
-	counts, common := map[string]int{}, ""
+
+	var common string
+	counts := map[string]int{}
 	for _, n := range nodes {
-		if counts[n.Version]++; counts[n.Version] > counts[common] {
+		counts[n.Version]++
+		if counts[n.Version] > counts[common] {
 			common = n.Version
 		}
 	}
+
 	for _, n := range nodes {
 		if n.Version != common {
 			r.add("Finish the upgrade, or roll it back.", "%s runs version %s, but other nodes run %s", n.Name, n.Version, common)

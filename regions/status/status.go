@@ -124,19 +124,26 @@ func New(reporter string, routes *routing.Map, answers []Answer, db Database) Re
 	for slot := range routing.Slots {
 		r.region(routes.Topology().Home(routing.Slot(slot))).Slots++
 	}
+
 	for i, n := range routes.Nodes() {
 		node := Node{
-			Name: n.Name, Version: n.Version, State: n.State.String(), Health: answers[i].Health,
-			Slots: int(routes.HomeShare(n.Name) * routing.Slots),
+			Name:    n.Name,
+			Version: n.Version,
+			State:   n.State.String(),
+			Health:  answers[i].Health,
+			Slots:   int(routes.HomeShare(n.Name) * routing.Slots),
 		}
 		if n.Left {
 			node.State = stateLeft
 		} else if err := answers[i].Err; err != nil {
-			node.State, node.Error = stateUnreachable, err.Error()
+			node.State = stateUnreachable
+			node.Error = err.Error()
 		}
+
 		region := r.region(n.Region)
 		region.Nodes = append(region.Nodes, node)
 	}
+
 	r.findProblems()
 	return r
 }
@@ -148,6 +155,7 @@ func (r *Report) region(name routing.Region) *Region {
 			return &r.Regions[i]
 		}
 	}
+
 	r.Regions = append(r.Regions, Region{Name: name, Nodes: []Node{}})
 	return &r.Regions[len(r.Regions)-1]
 }

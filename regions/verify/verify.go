@@ -148,41 +148,54 @@ func (v Verifier) All(ctx context.Context, progress func(int)) (all Report, err 
 		if err != nil || len(videos) == 0 {
 			return all, err
 		}
+
 		for batch := range slices.Chunk(videos, maxBatch) {
 			report, err := v.Videos(ctx, batch)
 			if err != nil {
 				return all, err
 			}
+
 			all.Checked += report.Checked
 			all.DislikesHidden = all.DislikesHidden || report.DislikesHidden
-			all.Rows = append(all.Rows, slices.DeleteFunc(report.Rows, func(r Row) bool { return r.Drift() == 0 && !r.Changing && r.Unavailable == "" })...)
+			isCorrect := func(r Row) bool { return r.Drift() == 0 && !r.Changing && r.Unavailable == "" }
+			all.Rows = append(all.Rows, slices.DeleteFunc(report.Rows, isCorrect)...)
 			progress(all.Checked)
 		}
+
 		after = videos[len(videos)-1]
 	}
 }
 
 // Videos verifies the given videos.
 func (v Verifier) Videos(ctx context.Context, videos []storage.VideoID) (Report, error) {
-	report, pending := Report{Checked: len(videos), Rows: make([]Row, len(videos))}, make([]*Row, len(videos))
+	report := Report{Checked: len(videos), Rows: make([]Row, len(videos))}
+	pending := make([]*Row, len(videos))
 	for i, video := range videos {
-		report.Rows[i].Video, pending[i] = video, &report.Rows[i]
+		report.Rows[i].Video = video
+		pending[i] = &report.Rows[i]
 	}
+
 	began, err := v.Store.Now(ctx)
-	for attempt := 1; err == nil; attempt++ {
+	if err != nil {
+		return report, err
+	}
+
+	for attempt := 1; ; attempt++ {
 		for rows := range slices.Chunk(pending, maxBatch) {
 			if err := v.compare(ctx, rows, began); err != nil {
 				return report, err
 			}
 		}
+
 		pending = slices.DeleteFunc(pending, func(r *Row) bool { return r.Stored != r.Recount || (r.Drift() == 0 && !r.Changing) })
 		if v.WritesStopped || len(pending) == 0 || attempt == maxAttempts {
 			break
 		}
 		storage.Sleep(ctx, retryBackoff)
 	}
+
 	report.DislikesHidden = slices.ContainsFunc(report.Rows, Row.hasHiddenDislikes)
-	return report, err
+	return report, nil
 }
 
 // compare fills each row with the video's stored counts, a recount of its reaction rows, and the counts that the
@@ -198,12 +211,14 @@ func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) err
 		*row = Row{Video: row.Video, Stored: recount.Stored, Recount: recount.Rows}
 		request.VideoIds = append(request.VideoIds, string(row.Video))
 	}
+
 	if !v.WritesStopped {
 		request.MaxStaleness = durationpb.New(0)
 	}
 	if err := v.addShown(ctx, rows, request, began); err != nil {
 		return err
 	}
+
 	for _, row := range rows {
 		if !v.WritesStopped && row.Drift() != 0 {
 			second, err := v.Store.Recount(ctx, row.Video)
@@ -220,6 +235,7 @@ func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) err
 func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1.BatchGetCountsRequest, began time.Time) error {
 	nodes := slices.Sorted(maps.Keys(v.Nodes))
 	replies := make([]*likewisev1.BatchGetCountsResponse, len(nodes))
+
 	g, ctx := errgroup.WithContext(ctx)
 	for i, node := range nodes {
 		g.Go(func() (err error) {
@@ -230,6 +246,7 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	for i, node := range nodes {
 		for j, outcome := range replies[i].GetOutcomes() {
 			switch counts := outcome.GetCounts(); {
@@ -247,9 +264,12 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 
 // read requests counts from one node. If v.WritesStopped is set, read retries until no count has an as-of time
 // before began, the start of the verification. An older count could be a cached value that misses the last writes.
-func (v Verifier) read(ctx context.Context, node string, request *likewisev1.BatchGetCountsRequest, began time.Time) (*likewisev1.BatchGetCountsResponse, error) {
+func (v Verifier) read(
+	ctx context.Context, node string, request *likewisev1.BatchGetCountsRequest, began time.Time,
+) (*likewisev1.BatchGetCountsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
+
 	for {
 		reply, err := v.Nodes[node].BatchGetCounts(WithToken(ctx, v.Token), request)
 		for _, outcome := range reply.GetOutcomes() {
@@ -257,9 +277,11 @@ func (v Verifier) read(ctx context.Context, node string, request *likewisev1.Bat
 				err = fmt.Errorf("no counts as of %s: %v", began, outcome)
 			}
 		}
+
 		if err == nil {
 			return reply, nil
 		}
+
 		if !v.WritesStopped || !storage.Sleep(ctx, retryBackoff) {
 			return nil, fmt.Errorf("asking %s for counts: %w", node, err)
 		}

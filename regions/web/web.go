@@ -27,6 +27,7 @@ var compressedScript = sync.OnceValue(func() string { //nolint:gochecknoglobals 
 // Script serves likewise.js to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
 func Script() http.Handler {
 	etag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256([]byte(script)))
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
 		header.Set("Content-Type", "text/javascript; charset=utf-8")
@@ -35,11 +36,13 @@ func Script() http.Handler {
 		header.Set("Access-Control-Allow-Origin", "*")
 		header.Set("Vary", "Accept-Encoding") // the response does not depend on Origin
 		r.Header.Del("Range")                 // many ranges would multiply the response
+
 		body := script
 		if slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip") {
 			header.Set("Content-Encoding", "gzip")
 			body = compressedScript()
 		}
+
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(body))
 	})
 }

@@ -253,7 +253,10 @@ func (e *entry) findLocked(slot storage.Slot) *cachedShard {
 // sumLocked computes the counts from the shards. A sum that overflows stays at math.MaxInt64.
 func (e *entry) sumLocked() {
 	v := &e.current
-	v.Likes, v.Dislikes, v.saturated = 0, 0, false
+	v.Likes = 0
+	v.Dislikes = 0
+	v.saturated = false
+
 	add := func(sum, n int64) int64 {
 		if n > 0 && sum > math.MaxInt64-n {
 			v.saturated = true
@@ -262,7 +265,8 @@ func (e *entry) sumLocked() {
 		return sum + n
 	}
 	for i := range e.shards {
-		v.Likes, v.Dislikes = add(v.Likes, e.shards[i].Likes), add(v.Dislikes, e.shards[i].Dislikes)
+		v.Likes = add(v.Likes, e.shards[i].Likes)
+		v.Dislikes = add(v.Dislikes, e.shards[i].Dislikes)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestEntryModelWithRandomOrder(t *testing.T) {
 }
 
 // A write puts a counter shard into the cache entry, and then a slow database read delivers an older value of
-// that shard. The entry must keep the newer value. TestNegativeControls also runs this test with guard.Rev
+// that shard. The entry must keep the newer value. TestWithoutGuards also runs this test with guard.Rev
 // switched off, to prove that entryModel notices when the older value wins.
 func TestEntryModelKeepsWrittenShardWhenOlderLoadFinishesLater(t *testing.T) {
 	m := newEntryModel()

@@ -17,11 +17,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const ms = time.Millisecond
 
-// guarded is true in normal test runs. TestNegativeControls sets it to false while a safety check (see package
+// guarded is true in normal test runs. TestWithoutGuards sets it to false while a safety check (see package
 // guard) is switched off.
 var guarded = true
 
-// requireGuard asserts that the parameter holds is true. While TestNegativeControls has switched a safety check
+// requireGuard asserts that the parameter holds is true. While TestWithoutGuards has switched a safety check
 // off, it asserts the opposite, which proves that the check is needed. The parameter promise describes the
 // condition.
 func requireGuard(t *testing.T, holds bool, promise string) {

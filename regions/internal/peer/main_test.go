@@ -30,12 +30,12 @@ var defaultHopTimeout = new(Config).hopTimeout()
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// guarded is true in normal test runs. TestNegativeControls sets it to false while a safety check (see package
+// guarded is true in normal test runs. TestWithoutGuards sets it to false while a safety check (see package
 // guard) is switched off.
 var guarded = true
 
 // requireGuard asserts a condition ([holds]) that a safety check should guarantee; [promise] describes it in the
-// failure message. If TestNegativeControls has disabled the safety check, the condition must be false instead.
+// failure message. If TestWithoutGuards has disabled the safety check, the condition must be false instead.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()
 	require.Equal(t, guarded, holds, promise)

@@ -30,6 +30,7 @@ func NewCA(tb testing.TB) CA {
 		Subject: pkix.Name{CommonName: "test CA"}, KeyUsage: x509.KeyUsageCertSign,
 		IsCA: true, BasicConstraintsValid: true,
 	}
+
 	ca := CA{cert: template, key: newKey(tb)}
 	ca.cert = ca.sign(tb, template, ca.key)
 	ca.PEM = encodePEM("CERTIFICATE", ca.cert.Raw)
@@ -45,6 +46,7 @@ func (ca CA) Issue(tb testing.TB, name string) (cert, key []byte) {
 		DNSNames: []string{name}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, private)
+
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(tb, err)
 	return encodePEM("CERTIFICATE", signed.Raw), encodePEM("PRIVATE KEY", der)
@@ -56,8 +58,10 @@ func (ca CA) TLS(tb testing.TB, name string) func() (*tls.Config, error) {
 	tb.Helper()
 	pair, err := tls.X509KeyPair(ca.Issue(tb, name))
 	require.NoError(tb, err)
+
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.cert)
+
 	return func() (*tls.Config, error) {
 		return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, ServerName: name, MinVersion: tls.VersionTLS13}, nil
 	}
@@ -65,9 +69,12 @@ func (ca CA) TLS(tb testing.TB, name string) func() (*tls.Config, error) {
 
 func (ca CA) sign(tb testing.TB, template *x509.Certificate, key ed25519.PrivateKey) *x509.Certificate {
 	tb.Helper()
-	template.NotBefore, template.NotAfter = time.Unix(0, 0), time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+	template.NotBefore = time.Unix(0, 0)
+	template.NotAfter = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, key.Public(), ca.key)
 	require.NoError(tb, err)
+
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(tb, err)
 	return cert

@@ -41,7 +41,8 @@ func (n *Network) newPipe(l link) *pipe {
 
 // waitLocked blocks until the pipe changes or one of the given times comes. It ignores zero times.
 func (p *pipe) waitLocked(times ...time.Time) {
-	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) > 0 {
+	times = slices.DeleteFunc(times, time.Time.IsZero)
+	if len(times) > 0 {
 		timer := time.AfterFunc(time.Until(slices.MinFunc(times, time.Time.Compare)), func() {
 			p.changed.L.Lock()
 			defer p.changed.L.Unlock()
@@ -49,6 +50,7 @@ func (p *pipe) waitLocked(times ...time.Time) {
 		})
 		defer timer.Stop()
 	}
+
 	p.changed.Wait()
 }
 
@@ -66,10 +68,12 @@ func (c *conn) RemoteAddr() net.Addr { return c.remote }
 func (c *conn) Read(b []byte) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
+
 	for {
 		if err := c.errLocked(c.readDeadline); err != nil {
 			return 0, opError("read", err)
 		}
+
 		switch {
 		case len(c.in.segments) == 0 || c.network.faults[c.in.link] == Stall:
 			c.in.waitLocked(c.readDeadline)
@@ -86,10 +90,13 @@ func (p *pipe) takeLocked(b []byte) (int, error) {
 	if first.data == nil {
 		return 0, io.EOF
 	}
+
 	n := copy(b, first.data)
-	if first.data = first.data[n:]; len(first.data) == 0 {
+	first.data = first.data[n:]
+	if len(first.data) == 0 {
 		p.segments = p.segments[1:]
 	}
+
 	p.unread -= n
 	p.changed.Broadcast()
 	return n, nil
@@ -98,10 +105,12 @@ func (p *pipe) takeLocked(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
+
 	for {
 		if err := c.errLocked(c.writeDeadline); err != nil {
 			return 0, opError("write", err)
 		}
+
 		switch {
 		case c.out.writerClosed || c.out.rejected:
 			return 0, opError("write", syscall.EPIPE)
@@ -114,6 +123,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			c.sendLocked(slices.Clone(b))
 			return len(b), nil
 		}
+
 		c.out.waitLocked(c.writeDeadline)
 	}
 }
@@ -123,6 +133,7 @@ func (c *conn) sendLocked(data []byte) {
 		c.out.lostBytes = true
 		return
 	}
+
 	c.out.segments = append(c.out.segments, segment{data, time.Now().Add(c.network.latency)})
 	c.out.unread += len(data)
 	c.out.changed.Broadcast()
@@ -160,7 +171,10 @@ func (c *conn) Close() error {
 }
 
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.update(func() { c.readDeadline, c.writeDeadline = t, t })
+	return c.update(func() {
+		c.readDeadline = t
+		c.writeDeadline = t
+	})
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error { return c.update(func() { c.readDeadline = t }) }
@@ -171,16 +185,19 @@ func (c *conn) SetWriteDeadline(t time.Time) error { return c.update(func() { c.
 func (c *conn) update(change func()) error {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
+
 	if c.in.readerClosed {
 		return net.ErrClosed
 	}
+
 	change()
 	c.wakeLocked()
 	return nil
 }
 
 func (c *conn) resetLocked() {
-	c.in.reset, c.out.reset = true, true
+	c.in.reset = true
+	c.out.reset = true
 	c.wakeLocked()
 }
 

@@ -63,20 +63,24 @@ func DatabaseTime() time.Time { return time.Now().UTC().Truncate(time.Microsecon
 func (db *Database) Write(set storage.Set) (storage.Result, error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
 	key := recordKey{reactionKey{set.Video, set.User}, set.IdempotencyKey}
 	if stored, ok := db.records[key]; ok {
 		if !sameRequest(stored.request, set) {
 			return storage.Result{}, &storage.KeyReusedError{Key: set.IdempotencyKey}
 		}
-		stored.result.CommittedAt, stored.result.Shard = DatabaseTime(), nil
+		stored.result.CommittedAt = DatabaseTime()
+		stored.result.Shard = nil
 		return stored.result, nil
 	}
+
 	if state := db.videoStateLocked(set.Video); state != storage.VideoActive {
 		return storage.Result{}, &storage.VideoStateError{State: state}
 	}
 	if current := db.states[key.reactionKey]; !hasVersion(current, set.ExpectedVersion) {
 		return storage.Result{}, &storage.VersionMismatchError{Current: current}
 	}
+
 	result := db.setLocked(set)
 	if set.IdempotencyKey != "" {
 		db.records[key] = record{set, result}
@@ -107,12 +111,14 @@ func (db *Database) setLocked(set storage.Set) storage.Result {
 	key := reactionKey{set.Video, set.User}
 	before := db.states[key]
 	result := storage.Result{Previous: before.Reaction, Reaction: set.Desired, Version: before.Version}
+
 	if set.Desired != before.Reaction {
 		result.Changed = true
 		result.Version++
 		result.Shard = db.addLocked(set.Video, set.Slot, storage.Transition(before.Reaction, set.Desired))
 		db.states[key] = storage.State{Reaction: set.Desired, Version: result.Version}
 	}
+
 	result.CommittedAt = DatabaseTime()
 	return result
 }
@@ -121,11 +127,16 @@ func (db *Database) addLocked(video storage.VideoID, slot storage.Slot, delta st
 	if db.shards[video] == nil {
 		db.shards[video] = make(map[storage.Slot]storage.CounterShard)
 	}
-	now, before := DatabaseTime(), db.shards[video][slot]
+
+	now := DatabaseTime()
+	before := db.shards[video][slot]
 	shard := storage.CounterShard{
-		Slot: slot, Likes: before.Likes + delta.Likes, Dislikes: before.Dislikes + delta.Dislikes,
-		Rev: max(before.Rev+1, now.UnixMicro()),
+		Slot:     slot,
+		Likes:    before.Likes + delta.Likes,
+		Dislikes: before.Dislikes + delta.Dislikes,
+		Rev:      max(before.Rev+1, now.UnixMicro()),
 	}
+
 	db.shards[video][slot] = shard
 	db.log = append(db.log, commit{at: now, video: video, shard: new(shard)})
 	return &shard
@@ -149,13 +160,18 @@ func (db *Database) PutState(video storage.VideoID, user storage.UserID, state s
 func (db *Database) SetVideoState(video storage.VideoID, state storage.VideoState) storage.VideoChange {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
 	change := storage.VideoChange{
-		Previous: db.videoStateLocked(video), State: state,
-		Generation: db.videos[video].Generation, CommittedAt: DatabaseTime(),
+		Previous:    db.videoStateLocked(video),
+		State:       state,
+		Generation:  db.videos[video].Generation,
+		CommittedAt: DatabaseTime(),
 	}
-	if change.Changed = change.Previous != state; change.Changed {
+	if change.Previous != state {
+		change.Changed = true
 		change.Generation++
 	}
+
 	db.videos[video] = change
 	db.log = append(db.log, commit{at: change.CommittedAt, video: video, state: state})
 	return change
@@ -179,6 +195,7 @@ func (db *Database) videoStateLocked(video storage.VideoID) storage.VideoState {
 func (db *Database) PutShards(video storage.VideoID, shards ...storage.CounterShard) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
 	db.shards[video] = make(map[storage.Slot]storage.CounterShard)
 	for _, shard := range shards {
 		db.shards[video][shard.Slot] = shard
@@ -189,6 +206,7 @@ func (db *Database) PutShards(video storage.VideoID, shards ...storage.CounterSh
 func (db *Database) CountShards(video storage.VideoID) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
 	return storage.CountShards{
 		AsOf: DatabaseTime(), Source: storage.Primary,
 		Video: db.videoStateLocked(video), Shards: slices.Collect(maps.Values(db.shards[video])),
@@ -199,6 +217,7 @@ func (db *Database) CountShards(video storage.VideoID) storage.CountShards {
 func (db *Database) replay(video storage.VideoID, until time.Time) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
 	loaded := storage.CountShards{AsOf: until, Source: storage.Follower, Video: storage.VideoActive}
 	shards := make(map[storage.Slot]storage.CounterShard)
 	for _, entry := range db.log {
@@ -210,6 +229,7 @@ func (db *Database) replay(video storage.VideoID, until time.Time) storage.Count
 			loaded.Video = entry.state
 		}
 	}
+
 	loaded.Shards = slices.Collect(maps.Values(shards))
 	return loaded
 }

@@ -63,8 +63,10 @@ func (n *Network) SetLatency(latency time.Duration) {
 func (n *Network) SetFault(from, to string, fault Fault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	changed := link{from, to}
 	n.faults[changed] = fault
+
 	for _, c := range n.conns {
 		if c.in.link == changed {
 			if c.in.lostBytes && fault != BlackHole {
@@ -89,6 +91,7 @@ func (n *Network) Reset(a, b string) {
 func (n *Network) resetIf(matches func(link) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for _, c := range n.conns {
 		if matches(c.in.link) {
 			c.resetLocked()
@@ -101,6 +104,7 @@ func (n *Network) Listen(node string) net.Listener {
 	n.mu.Lock()
 	addr := n.newAddrLocked()
 	n.mu.Unlock()
+
 	return n.ListenAt(node, addr.String())
 }
 
@@ -108,6 +112,7 @@ func (n *Network) Listen(node string) net.Listener {
 func (n *Network) ListenAt(node, addr string) net.Listener {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	l := &listener{network: n, node: node, addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
 	l.changed.L = &n.mu
 	n.listeners[addr] = l
@@ -141,20 +146,25 @@ func (n *Network) Dialer(node string) func(ctx context.Context, network, addr st
 func (n *Network) connect(node, addr string) (*conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	l, ok := n.listeners[addr]
 	if !ok {
 		return nil, syscall.ECONNREFUSED
 	}
-	up, down := link{node, l.node}, link{l.node, node}
+
+	up := link{node, l.node}
+	down := link{l.node, node}
 	switch {
 	case n.faults[up] == BlackHole || n.faults[down] == BlackHole:
 		return nil, os.ErrDeadlineExceeded
 	case n.faults[up] == Refuse || l.closed:
 		return nil, syscall.ECONNREFUSED
 	}
+
 	client := &conn{network: n, local: n.newAddrLocked(), remote: l.addr, in: n.newPipe(down), out: n.newPipe(up)}
 	server := &conn{network: n, local: l.addr, remote: client.local, in: client.out, out: client.in}
 	n.conns = append(n.conns, client, server)
+
 	l.queue = append(l.queue, server)
 	l.changed.Broadcast()
 	return client, nil
@@ -176,12 +186,14 @@ func (l *listener) Addr() net.Addr { return l.addr }
 func (l *listener) Accept() (net.Conn, error) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
+
 	for len(l.queue) == 0 {
 		if l.closed {
 			return nil, opError("accept", net.ErrClosed)
 		}
 		l.changed.Wait()
 	}
+
 	c := l.queue[0]
 	l.queue = slices.Delete(l.queue, 0, 1)
 	return c, nil
@@ -192,6 +204,7 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
+
 	l.closed = true
 	l.changed.Broadcast()
 	return nil

@@ -102,6 +102,7 @@ func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error
 			return storage.Result{}, err
 		}
 	}
+
 	result, err := s.DB.Write(set)
 	if err == nil && s.AfterSet != nil {
 		if err := s.AfterSet(ctx, set); err != nil {
@@ -117,6 +118,7 @@ func (s *Store) Get(ctx context.Context, _ storage.Slot, video storage.VideoID, 
 	if err := runHook(ctx, s.BeforeGet); err != nil {
 		return storage.State{}, err
 	}
+
 	if s.DB.VideoState(video) == storage.VideoDeleted {
 		return storage.State{}, &storage.VideoDeletedError{}
 	}
@@ -130,6 +132,7 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	if err := runHook(ctx, s.BeforeGet); err != nil {
 		return nil, err
 	}
+
 	reactions := make([]storage.VideoReaction, len(keys))
 	for i, key := range keys {
 		reactions[i] = storage.VideoReaction{State: s.DB.State(key.Video, user), Video: s.DB.VideoState(key.Video)}
@@ -174,15 +177,18 @@ func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos
 func (s *Store) readCounts(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	s.Counts.Add(1)
 	s.CountsFrom[source].Add(1)
+
 	if source == storage.Follower && s.Follower != nil {
 		return s.readFollower(ctx, videos)
 	}
+
 	if s.Down.Load() {
 		return nil, ErrDatabaseDown
 	}
 	if err := runHook(ctx, s.BeforeCount); err != nil {
 		return nil, err
 	}
+
 	loaded := make([]storage.CountShards, len(videos))
 	for i, video := range videos {
 		loaded[i] = s.DB.CountShards(video)
@@ -190,6 +196,7 @@ func (s *Store) readCounts(ctx context.Context, source storage.Source, videos []
 		loaded[i].AsOf = loaded[i].AsOf.Add(-s.ProjectionLag)
 		loaded[i].ProjectionLag = s.ProjectionLag
 	}
+
 	if err := runHook(ctx, s.AfterCount); err != nil {
 		return nil, err
 	}
@@ -200,6 +207,7 @@ func (s *Store) readFollower(ctx context.Context, videos []storage.VideoID) ([]s
 	if err := runHook(ctx, s.Follower.BeforeCount); err != nil {
 		return nil, err
 	}
+
 	replayed := DatabaseTime().Add(-s.Follower.Lag - time.Duration(s.Follower.ExtraLag.Load()))
 	loaded := make([]storage.CountShards, len(videos))
 	for i, video := range videos {
@@ -222,6 +230,7 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 func (s *Store) ListVideoStates(_ context.Context, from storage.VideoID, limit int) (records []storage.VideoRecord, _ error) {
 	s.DB.mu.Lock()
 	defer s.DB.mu.Unlock()
+
 	for _, video := range slices.Sorted(maps.Keys(s.DB.videos)) {
 		if change := s.DB.videos[video]; video >= from && len(records) < limit {
 			records = append(records, storage.VideoRecord{Video: video, State: change.State, UpdatedAt: change.CommittedAt})
