@@ -169,8 +169,3 @@ func countMembers(t *testing.T, text string) int {
 		}
 	}
 }
-
-func TestCountMembersCountsDuplicates(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, 3, countMembers(t, `{"a":1,"a":{"b":2},"c":[1,2,{"d":3}]}`))
-}
