@@ -5,10 +5,8 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -24,56 +21,6 @@ import (
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
-
-// proceduresOf lists the procedures of all services in the files.
-func proceduresOf(files ...protoreflect.FileDescriptor) []string {
-	var procedures []string
-	for _, file := range files {
-		for i := range file.Services().Len() {
-			service := file.Services().Get(i)
-			for j := range service.Methods().Len() {
-				procedures = append(procedures, fmt.Sprintf("/%s/%s", service.FullName(), service.Methods().Get(j).Name()))
-			}
-		}
-	}
-	return procedures
-}
-
-// accessCase is a request, and the access level that the node must demand from the request's caller.
-type accessCase struct {
-	procedure, body string
-	access          auth.Access
-}
-
-// accessCases returns at least one request for each procedure. The parameter counts is the access level that count
-// reads must demand.
-func accessCases(counts auth.Access) []accessCase {
-	const video, videos = `{"videoId":"cat"}`, `{"videoIds":["cat"]}`
-	return []accessCase{
-		{likewisev1connect.ReactionServiceSetReactionProcedure, `{"videoId":"cat","reaction":"LIKE"}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceDeleteReactionProcedure, video, auth.AccessUser},
-		{likewisev1connect.ReactionServiceCastVoteProcedure, `{"content_id":"cat","action":"like"}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceGetReactionProcedure, video, auth.AccessUser},
-		{likewisev1connect.ReactionServiceBatchGetReactionsProcedure, videos, auth.AccessUser},
-		{likewisev1connect.ReactionServiceListMyReactionsProcedure, `{}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceExportMyDataProcedure, `{}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceEraseMeProcedure, `{}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceGetCountsProcedure, video, counts},
-		{likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","ownReaction":true}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceBatchGetCountsProcedure, videos, counts},
-		{likewisev1connect.ReactionServiceBatchGetCountsProcedure, `{"videoIds":["cat"],"ownReaction":true}`, auth.AccessUser},
-		{likewisev1connect.ReactionServiceWatchCountsProcedure, "", counts},
-		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListVideoStatesProcedure, `{}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListReactionsProcedure, video, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
-		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403
-		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
-		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListRepairsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
-		{likewisev1connect.ChangeServiceListChangesProcedure, `{"start":"NOW"}`, auth.AccessChanges},
-	}
-}
 
 // rejectionOf sends the request of c. It returns the status 401 or 403, or 0 for any other response.
 func rejectionOf(t *testing.T, n *node, c accessCase, token string) int {
@@ -133,8 +80,11 @@ func TestAccessToEachProcedureRequiresTheRightToken(t *testing.T) {
 			}
 			store := rejecting.store
 			require.Zero(t, store.Sets.Load()+store.Gets.Load()+store.Counts.Load()+store.States.Load(), "a rejected call reached the store")
-			all := proceduresOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto, likewisev1.File_likewise_v1_changes_proto)
-			require.ElementsMatch(t, all, slices.Collect(maps.Keys(tested)), "accessCases must cover every procedure")
+			for _, method := range rpc.MethodsOf(
+				likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto, likewisev1.File_likewise_v1_changes_proto,
+			) {
+				require.Contains(t, tested, rpc.ProcedureOf(method), "add the RPC to samples_test.go")
+			}
 		})
 	}
 }

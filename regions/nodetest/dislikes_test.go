@@ -36,34 +36,6 @@ func withDislikes(mode string) nodeOption {
 	return func(cfg *Config, _ *Deps) { cfg.Dislikes = mode }
 }
 
-// publicCall is a request in JSON, and the same request as REST calls of the form "METHOD PATH BODY".
-type publicCall struct {
-	json      string
-	rest      []string
-	hasCounts bool
-}
-
-// publicCalls must have an entry for each RPC of the users' listener.
-var publicCalls = map[protoreflect.Name][]publicCall{
-	"SetReaction":    {{`{"videoId":"cat","reaction":"LIKE"}`, []string{"PUT " + catReaction + ` {"reaction":"LIKE"}`}, true}},
-	"DeleteReaction": {{`{"videoId":"cat"}`, []string{"DELETE " + catReaction}, true}},
-	"CastVote":       {{`{"content_id":"cat","action":"like"}`, []string{`POST /v1/votes {"content_id":"cat","action":"like"}`}, true}},
-	"GetReaction":    {{`{"videoId":"cat"}`, []string{"GET " + catReaction}, false}},
-	"GetCounts": {
-		{`{"videoId":"cat"}`, []string{"GET " + catCounts}, true},
-		{`{"videoId":"cat","ownReaction":true}`, []string{"GET " + catCounts + "?ownReaction=true"}, true},
-	},
-	"BatchGetCounts": {
-		{`{"videoIds":["cat"]}`, []string{"GET " + batchCounts + "?videoIds=cat", "POST " + batchCounts + ` {"videoIds":["cat"]}`}, true},
-		{`{"videoIds":["cat"],"ownReaction":true}`, []string{"GET " + batchCounts + "?videoIds=cat&ownReaction=true"}, true},
-	},
-	"BatchGetReactions": {{`{"videoIds":["cat"]}`, []string{`POST /v1/reactions:batchGet {"videoIds":["cat"]}`}, false}},
-	"WatchCounts":       {{`{"videoIds":["cat"]}`, []string{"GET " + watchCat}, true}},
-	"ListMyReactions":   {{`{"withCounts":true}`, []string{"GET /v1/me/reactions?withCounts=true"}, true}},
-	"ExportMyData":      {{`{}`, []string{"GET /v1/me/data"}, false}},
-	"EraseMe":           {{`{}`, []string{"DELETE /v1/me"}, false}},
-}
-
 type rawRequest struct {
 	method, target, body string
 	header               http.Header

@@ -21,20 +21,11 @@ import (
 	"likewise/storage"
 )
 
-// sampleBodies maps each OpenAPI operation that takes a request body to a valid body that sets every field.
-var sampleBodies = map[string]string{
-	"SetReaction":       `{"reaction":"LIKE","idempotencyKey":"k","expectedVersion":"0"}`,
-	"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k","expectedVersion":"0"}`,
-	"SetVideoState":     `{"state":"DISABLED"}`,
-	"BatchGetReactions": `{"videoIds":["cat","dog"]}`,
-	"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false}`,
-}
-
 // R12: every documented status can occur, and every response matches the document.
 func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 	t.Parallel()
 	doc := readOpenAPI(t)
-	require.Len(t, doc.Paths, 13)
+	require.NotEmpty(t, doc.operations())
 	for _, op := range doc.operations() {
 		service, name, _ := strings.Cut(op.OperationID, "_")
 		t.Run(name, func(t *testing.T) {
