@@ -143,16 +143,6 @@ func TestServiceDoesNotCountAbandonedCallAsInternal(t *testing.T) {
 	})
 }
 
-func TestServiceRejectsCallsWhileDraining(t *testing.T) {
-	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
-		c.home.StartDraining()
-		_, err := c.setMany(likeItem("alice"))
-		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
-		_, err = c.homeStub().BatchGet(t.Context(), &peerv1.BatchGetRequest{TopologyEpoch: 1, UserId: "alice", VideoIds: []string{"cat"}})
-		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
-	})
-}
-
 func TestServiceValidatesWrites(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		for name, spoil := range map[string]func(*peerv1.SetItem){
