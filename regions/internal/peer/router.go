@@ -90,9 +90,8 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 			}
 			return result, nil
 		case rejected:
-			if unknownErr != nil && guard.Doubt {
-				// The earlier attempt may have applied the write, so this rejection does not prove that nothing changed.
-				return storage.Result{}, fmt.Errorf("%w: a later attempt was rejected: %w", storage.ErrOutcomeUnknown, err)
+			if unknownErr != nil {
+				return storage.Result{}, rejectedAfterUnknown(err)
 			}
 
 			tryNext := nodes.failover(node, err)
@@ -122,6 +121,15 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 // reaction of the same user.
 func mayRetry(set storage.Set) bool {
 	return set.IdempotencyKey != "" && !set.OverLimit.Key || !guard.RepeatKey
+}
+
+// rejectedAfterUnknown turns the rejection of a retried write into "outcome unknown". An earlier attempt may
+// have applied the write, so the rejection does not prove that nothing changed.
+func rejectedAfterUnknown(rejection error) error {
+	if !guard.Doubt {
+		return rejection
+	}
+	return fmt.Errorf("%w: a later attempt was rejected: %w", storage.ErrOutcomeUnknown, rejection)
 }
 
 // setAt makes one attempt at one node, which may be this node.
