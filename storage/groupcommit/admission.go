@@ -12,8 +12,7 @@ import (
 // pruneInterval limits how often full queues are searched for writes whose callers have given up.
 const pruneInterval = 10 * time.Millisecond
 
-// enqueueLocked queues a write, or refuses it if it would wait too long. While no other write is running or
-// ready, it accepts even a short deadline, so that an outdated latency estimate cannot keep all writes out.
+// enqueueLocked queues a write, or refuses the write if it would wait too long.
 func (c *Committer) enqueueLocked(r *request, now time.Time) error {
 	if r.set.Slot < 0 || r.set.Slot >= storage.Slots || !r.set.Desired.Valid() {
 		return fmt.Errorf("invalid slot %d or reaction %d", r.set.Slot, r.set.Desired)
@@ -21,60 +20,87 @@ func (c *Committer) enqueueLocked(r *request, now time.Time) error {
 	if c.closed {
 		return storage.ErrClosing
 	}
-	q := &c.slots[r.set.Slot]
-	wait, full := c.estimateLocked(q, now)
+
+	queue := &c.slots[r.set.Slot]
+	wait, full := c.estimateLocked(queue, now)
 	if full && now.Sub(c.prunedAt) >= pruneInterval {
 		c.pruneAllLocked(now)
-		wait, full = c.estimateLocked(q, now)
+		wait, full = c.estimateLocked(queue, now)
 	}
-	f := c.inFlightLocked(now)
-	idle := f.regular == 0 && c.readyLocked(f, now) == 0
-	if tooLate := r.deadline.Sub(now) < wait+c.latency.get(); full || tooLate && !idle {
+
+	// An idle committer accepts even a short deadline. Only a transaction corrects the latency estimate,
+	// so an outdated estimate could otherwise keep all writes out.
+	running := c.inFlightLocked(now)
+	idle := running.regular == 0 && c.readyLocked(running, now) == 0
+	tooLate := r.deadline.Sub(now) < wait+c.latency.get()
+	if full || tooLate && !idle {
 		return &storage.OverloadedError{RetryAfter: max(wait, storage.RetryAfter)}
 	}
-	if len(q.waiting) == 0 {
+
+	if len(queue.waiting) == 0 {
 		c.turns = append(c.turns, r.set.Slot)
 	}
-	q.waiting = append(q.waiting, r)
+	queue.waiting = append(queue.waiting, r)
 	c.waiting++
 	return nil
 }
 
+// pruneAllLocked removes the writes of callers that have given up from the queues of all slots.
 func (c *Committer) pruneAllLocked(now time.Time) {
 	c.prunedAt = now
-	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool { return c.pruneLocked(&c.slots[slot], now) })
+	for _, slot := range c.turns {
+		c.pruneLocked(&c.slots[slot], now)
+	}
+
+	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool { return len(c.slots[slot].waiting) == 0 })
 }
 
 // estimateLocked returns how long a new write for a slot would wait for its transaction, and whether
 // the queue is full. A write that fits the next batch has room, because it adds little work.
-func (c *Committer) estimateLocked(q *slotQueue, now time.Time) (wait time.Duration, full bool) {
-	f, latency, limit := c.inFlightLocked(now), c.latency.get(), c.cfg.QueueLimit*c.cfg.Workers
-	ready, ahead, otherBatches := c.readyLocked(f, now), len(q.waiting), 0
-	switch {
-	case q.blocked(now): // slots with a failing or slow transaction share a separate queue limit, so they cannot keep other writes out
-		return 0, c.waiting-ready >= limit || guard.QueueTime && ahead >= c.cfg.BatchLimit
-	case c.oneSlot:
-		otherBatches = max(0, len(c.turns)-c.unhealthy-min(ahead, 1)) / c.cfg.Workers
-	default:
-		ahead = ready / c.cfg.Workers
+func (c *Committer) estimateLocked(queue *slotQueue, now time.Time) (wait time.Duration, full bool) {
+	running := c.inFlightLocked(now)
+	ready := c.readyLocked(running, now)
+	limit := c.cfg.QueueLimit * c.cfg.Workers
+	writesAhead := len(queue.waiting)
+
+	// Slots with a failing or slow transaction share a separate queue limit, so they cannot keep other slots' writes out.
+	if queue.blocked(now) {
+		blockedWrites := c.waiting - ready
+		return 0, blockedWrites >= limit || guard.QueueTime && writesAhead >= c.cfg.BatchLimit
 	}
-	wait = latency * time.Duration(ahead/c.cfg.BatchLimit+otherBatches)
-	tooLong := ahead >= c.cfg.BatchLimit && (wait > c.cfg.QueueTime || f.detached >= c.cfg.Connections(c.oneSlot))
-	if f.regular >= c.cfg.Workers {
-		wait += max(0, latency-now.Sub(f.newest.began)) / time.Duration(c.cfg.Workers)
+
+	batchesAhead := 0
+	if c.oneSlot { // each other slot with waiting writes needs a transaction of its own
+		otherSlots := len(c.turns) - c.unhealthy - min(writesAhead, 1)
+		batchesAhead = max(0, otherSlots) / c.cfg.Workers
+	} else {
+		writesAhead = ready / c.cfg.Workers
 	}
+	batchesAhead += writesAhead / c.cfg.BatchLimit
+
+	latency := c.latency.get()
+	wait = latency * time.Duration(batchesAhead)
+	stalled := running.detached >= c.cfg.Connections(c.oneSlot)
+	tooLong := writesAhead >= c.cfg.BatchLimit && (wait > c.cfg.QueueTime || stalled)
+
+	if running.regular >= c.cfg.Workers { // the write also waits for a running transaction to end
+		remaining := max(0, latency-now.Sub(running.newest.began))
+		wait += remaining / time.Duration(c.cfg.Workers)
+	}
+
 	return wait, ready >= limit || guard.QueueTime && tooLong
 }
 
 // readyLocked counts the queued writes that are not waiting behind a retry or a slow transaction of
 // their slot.
-func (c *Committer) readyLocked(f inFlight, now time.Time) (ready int) {
-	if c.unhealthy == 0 && f.detached == 0 {
+func (c *Committer) readyLocked(running inFlight, now time.Time) (ready int) {
+	if c.unhealthy == 0 && running.detached == 0 {
 		return c.waiting
 	}
+
 	for _, slot := range c.turns {
-		if q := &c.slots[slot]; !q.blocked(now) {
-			ready += len(q.waiting)
+		if queue := &c.slots[slot]; !queue.blocked(now) {
+			ready += len(queue.waiting)
 		}
 	}
 	return ready
@@ -86,7 +112,10 @@ type median struct {
 	next int
 }
 
-func (m *median) add(d time.Duration) { m.last[m.next], m.next = d, (m.next+1)%len(m.last) }
+func (m *median) add(d time.Duration) {
+	m.last[m.next] = d
+	m.next = (m.next + 1) % len(m.last)
+}
 
 func (m *median) get() time.Duration {
 	sorted := m.last

@@ -66,7 +66,7 @@ func (c Config) Connections(oneSlot bool) int { //nolint:revive // oneSlot descr
 
 // transactor runs write transactions. Tests replace it with a scripted database.
 type transactor interface {
-	// Run commits a batch. Just before COMMIT, it asks for each index whether that write should still be included.
+	// Run commits a batch. Just before COMMIT, Run calls include with each write's index, and omits the write on false.
 	Run(ctx context.Context, sets []storage.Set, include func(int) bool) (*txn.Attempt, *txn.Error)
 	// LookUp reports whether an attempt with an unknown outcome has committed.
 	LookUp(context.Context, *txn.Attempt) (bool, error)
@@ -94,30 +94,36 @@ type Committer struct {
 	start       func(*batch) // starts a batch's transaction; nil before Run, and after the drain
 	closed      bool
 	slots       [storage.Slots]slotQueue
-	turns       []storage.Slot // the slots with waiting writes, in the order in which they get a transaction
+	turns       []storage.Slot // the run queue: slots with waiting writes, in the order in which they get a transaction
 	running     []*batch       // oldest first
 	waiting     int            // writes in all queues
 	unhealthy   int            // slots whose last transaction failed
-	prunedAt    time.Time
-	expected    int // the next batch waits briefly until this many writes are queued
-	lingerUntil time.Time
-	latency     median // duration of recent transactions
-	commitTime  median // duration of recent round trips that carried COMMIT
+	prunedAt    time.Time      // when all queues were last searched for abandoned writes
+	lingerFor   int            // the next batch waits until this many writes are queued
+	lingerUntil time.Time      // the next batch stops waiting for more writes at this time
+	latency     median         // duration of recent transactions
+	commitTime  median         // duration of recent round trips that carried COMMIT
 }
 
 // New returns a Committer. cfg must have its defaults, and Workers must be set.
 func New(cfg Config, db *sqldb.DB, runner *txn.Runner, registerer prometheus.Registerer) *Committer {
 	c := newCommitter(cfg, db.SQL.Traits.OneSlot, runner, newMetrics(registerer), db.Log)
-	c.outage, c.down = db.Heartbeat.Err, db.Heartbeat.Down
+	c.outage = db.Heartbeat.Err
+	c.down = db.Heartbeat.Down
 	return c
 }
 
 func newCommitter(cfg Config, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *Committer {
 	return &Committer{
+		cfg:      cfg,
+		oneSlot:  oneSlot,
+		tx:       tx,
+		metrics:  m,
+		log:      log,
 		failures: newFailureLogs(log),
-		cfg:      cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
-		outage: func() error { return nil },
-		down:   func() <-chan struct{} { return nil },
+		drained:  make(chan struct{}),
+		outage:   func() error { return nil },
+		down:     func() <-chan struct{} { return nil },
 	}
 }
 
@@ -127,17 +133,26 @@ var errDrainTimeout = errors.New("drain timed out")
 func (c *Committer) Run(ctx, finish context.Context) error {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
+
 	var batches sync.WaitGroup
 	defer batches.Wait()
-	c.update(func() { c.start = func(b *batch) { batches.Go(func() { c.commit(work, b) }) } })
+
+	c.update(func() {
+		c.start = func(b *batch) {
+			batches.Go(func() { c.commit(work, b) })
+		}
+	})
 	<-ctx.Done()
+
 	c.update(func() { c.closed = true })
-	inTime := context.AfterFunc(finish, func() { abort(errDrainTimeout) })
+	stopAbort := context.AfterFunc(finish, func() { abort(errDrainTimeout) })
 	<-c.drained
-	if inTime() {
-		return nil
+
+	inTime := stopAbort()
+	if !inTime {
+		return fmt.Errorf("commit accepted writes: %w", errDrainTimeout)
 	}
-	return fmt.Errorf("commit accepted writes: %w", errDrainTimeout)
+	return nil
 }
 
 // Set queues a write and waits for its reply.
@@ -158,7 +173,9 @@ func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply
 
 	deadline, _ := ctx.Deadline()
 	span := trace.SpanFromContext(ctx)
-	requests, replies := make([]request, len(sets)), make([]txn.Reply, len(sets))
+	requests := make([]request, len(sets))
+	replies := make([]txn.Reply, len(sets))
+
 	c.update(func() {
 		now := time.Now()
 		for i, set := range sets {
@@ -166,6 +183,7 @@ func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply
 			replies[i].Err = c.enqueueLocked(&requests[i], now)
 		}
 	})
+
 	for i := range replies {
 		if replies[i].Err == nil {
 			replies[i].Result, replies[i].Err = c.await(ctx, &requests[i])
@@ -180,18 +198,30 @@ func (c *Committer) await(ctx context.Context, r *request) (storage.Result, erro
 	var grace <-chan time.Time
 	down := c.down()
 	if c.outage() != nil {
-		grace, down = time.After(sqldb.OutageGracePeriod), nil
+		grace = time.After(sqldb.OutageGracePeriod)
+		down = nil
 	}
+
 	for {
 		select {
-		case <-down:
-			grace, down = time.After(sqldb.OutageGracePeriod), nil
-		case v := <-r.reply:
-			return v.Result, v.Err
+		case reply := <-r.reply:
+			return reply.Result, reply.Err
+
 		case <-ctx.Done():
 			return r.abandon(timeoutCause(ctx, c.outage()))
+
+		case <-down:
+			grace = time.After(sqldb.OutageGracePeriod)
+			down = nil
+
 		case <-grace:
-			if err := c.outage(); err != nil && r.state.CompareAndSwap(pending, abandoned) {
+			err := c.outage()
+			if err == nil {
+				continue // the primary has recovered
+			}
+
+			withdrawn := r.state.CompareAndSwap(pending, abandoned)
+			if withdrawn {
 				return storage.Result{}, err
 			}
 		}

@@ -8,4 +8,5 @@
 //	schedule.go   forms batches from the slots' queues, and starts them
 //	retry.go      runs a batch, and puts the writes of a failed batch back in their queues
 //	metrics.go    measures batches, commits and outcomes
+//	trace.go      links the trace of each write to the span of its transaction
 package groupcommit

@@ -13,7 +13,7 @@ import (
 
 // Without the QueueTime limit, every write with a distant deadline is queued, and waiting
 // times keep growing.
-func TestNegativeControlOfQueueTime(t *testing.T) {
+func TestWithoutQueueTimeWaitsKeepGrowing(t *testing.T) {
 	guard.QueueTime = false
 	t.Cleanup(func() { guard.QueueTime = true })
 	found := tripleLoad(t, 60*time.Millisecond)

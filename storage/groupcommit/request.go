@@ -24,16 +24,20 @@ type request struct {
 
 // The states of a request.
 const (
-	pending    int32 = iota
-	committing       // COMMIT may have been sent
-	abandoned        // the caller has given up
+	pending    int32 = iota // the write has certainly not been applied
+	committing              // COMMIT may have been sent
+	abandoned               // the caller has given up
 )
 
 // beginCommit marks the request as part of a COMMIT that will be answered by replyBy. It
 // returns false if the caller has given up or will time out before that time. That caller gets the
 // error "nothing was changed", so its write must stay out of the transaction.
 func (r *request) beginCommit(replyBy time.Time) bool {
-	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guard.AbandonedCallers
+	included := false
+	if replyBy.Before(r.deadline) {
+		included = r.state.CompareAndSwap(pending, committing)
+	}
+	return included || !guard.AbandonedCallers
 }
 
 // rollback records that the write's COMMIT certainly failed, so a caller that gives up now learns
@@ -43,12 +47,14 @@ func (r *request) rollback() { r.state.CompareAndSwap(committing, pending) }
 // abandon marks a write whose caller stops waiting, and returns the caller's result. If the
 // write's COMMIT may have been sent and no reply has arrived, the result is ErrOutcomeUnknown.
 func (r *request) abandon(cause error) (storage.Result, error) {
-	if r.state.Swap(abandoned) != committing {
+	previous := r.state.Swap(abandoned)
+	if previous != committing {
 		return storage.Result{}, cause
 	}
+
 	select {
-	case v := <-r.reply: // the reply arrived at the same moment
-		return v.Result, v.Err
+	case reply := <-r.reply: // the reply arrived at the same moment
+		return reply.Result, reply.Err
 	default:
 		return storage.Result{}, fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, cause)
 	}

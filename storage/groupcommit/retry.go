@@ -1,7 +1,6 @@
 package groupcommit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,44 +41,55 @@ const (
 // shares no transaction, so it cannot make other slots' writes fail.
 type retryState struct {
 	cause       error
-	failures    int // in a row
-	notBefore   time.Time
-	batchLimit  int
-	suspects    int           // one of this many writes at the front of the queue may make its batch fail
+	failures    int           // consecutive failed transactions
+	notBefore   time.Time     // the end of the backoff
+	batchLimit  int           // the most writes in the slot's next transaction
+	suspects    int           // the database rejects one write, which is among this many writes at the front of the queue
 	minTimeLeft time.Duration // a write with less time before its deadline is refused, not retried
-	refuseUntil time.Time     // a write that arrives from this time on is tried, however short its deadline is
+	refuseUntil time.Time     // minTimeLeft applies only to writes that arrived before this time
 }
 
+// tooLate reports whether a write's deadline leaves too little time for a retry.
 func (s *retryState) tooLate(r *request, now time.Time) bool {
 	return r.arrived.Before(s.refuseUntil) && r.deadline.Sub(now) <= s.minTimeLeft
 }
 
 // commit runs a batch. Each write then has its reply, or was certainly not applied and is back in its queue.
 func (c *Committer) commit(ctx context.Context, b *batch) {
-	defer c.dispatchAfter(slowAfter).Stop()
-	done, f := c.runBatch(ctx, b)
+	slowTimer := c.dispatchAfter(slowAfter) // other slots stop waiting for this batch once it is slow
+	defer slowTimer.Stop()
+
+	committed, failure := c.runBatch(ctx, b)
+
 	var unlocked []storage.Slot
 	switch {
-	case f == nil:
+	case failure == nil:
 		c.metrics.batchSize.Observe(float64(len(b.requests)))
 		c.metrics.commit.Observe(time.Since(b.began).Seconds())
-	case f.Class == sqldb.Unknown && c.resolveOutcome(ctx, b, f):
-		f = nil
-	case sqldb.IsLockTimeout(f.Err) && len(b.slots) > 1:
+	case failure.Class == sqldb.Unknown:
+		answered := c.resolveOutcome(ctx, b, failure)
+		if answered {
+			failure = nil // no write is left to retry
+		}
+	case sqldb.IsLockTimeout(failure.Err) && len(b.slots) > 1:
 		unlocked = c.unlockedSlots(ctx, b)
 	}
+
 	c.update(func() {
-		if done != nil {
+		if committed != nil {
 			c.committedLocked(b, time.Now())
 		}
+
 		c.running = slices.DeleteFunc(c.running, func(other *batch) bool { return other == b })
 		for _, slot := range b.slots {
 			c.slots[slot].unlocked = slices.Contains(unlocked, slot)
-			c.releaseLocked(ctx, b, slot, f)
+			c.releaseLocked(ctx, b, slot, failure)
 		}
 	})
-	if done != nil { // reply last, so that the woken callers do not delay the start of the next transaction
-		c.answer(b, done)
+
+	// Reply last, so that the woken callers do not delay the start of the next transaction.
+	if committed != nil {
+		c.answer(b, committed)
 	}
 }
 
@@ -94,82 +104,106 @@ func (c *Committer) unlockedSlots(ctx context.Context, b *batch) []storage.Slot 
 }
 
 // releaseLocked lets a slot of a finished batch start its next transaction, and decides whether
-// that transaction may include other slots. f is the batch's error, or nil after a commit.
-func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Slot, f *txn.Error) {
-	q := &c.slots[slot]
-	previous := q.retry
-	if q.batch, q.retry = nil, nil; previous != nil {
+// that transaction may include other slots. failure is nil if the batch has no write to retry.
+func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Slot, failure *txn.Error) {
+	queue := &c.slots[slot]
+	previous := queue.retry
+	queue.batch = nil
+	queue.retry = nil
+
+	if previous != nil {
 		c.unhealthy--
 		previous.suspects -= len(b.requests)
 	}
-	switch {
-	case f != nil && c.requeueLocked(ctx, b, slot, f) && !q.unlocked:
-		q.retry = c.nextRetry(previous, b, f)
-		if f.Class == sqldb.Broken {
-			q.retry.suspects = min(len(q.waiting), len(b.requests))
+
+	if failure == nil {
+		// If only a part of a rejected batch has committed, the write that the database rejects is still queued.
+		if previous != nil && previous.suspects > 0 {
+			queue.retry = previous
+			c.unhealthy++
 		}
-	case f == nil && previous != nil && previous.suspects > 0: // this half of a failed batch committed, so the bad write is still queued
-		q.retry = previous
-	default:
 		return
 	}
+
+	requeued := c.requeueLocked(ctx, b, slot, failure)
+	if !requeued || queue.unlocked {
+		return
+	}
+
+	queue.retry = c.nextRetry(previous, b, failure)
 	c.unhealthy++
+	if failure.Class == sqldb.Broken {
+		queue.retry.suspects = min(len(queue.waiting), len(b.requests))
+	}
 }
 
 // runBatch runs a batch's transaction, and runs it again after a serialization failure or a deadlock.
-func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, f *txn.Error) {
-	sets := make([]storage.Set, len(b.requests))
-	for i, r := range b.requests {
-		sets[i] = r.set
+func (c *Committer) runBatch(ctx context.Context, b *batch) (committed *txn.Attempt, failure *txn.Error) {
+	sets := sqldb.Column(b.requests, func(r *request) storage.Set { return r.set })
+	beginCommit := func(i int) bool {
+		b.commitSentAt = time.Now()
+		return b.requests[i].beginCommit(b.commitSentAt.Add(b.commitBudget))
 	}
-	f = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // returned if ctx ends before the first attempt
+
+	failure = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // returned if ctx ends before the first attempt
 	restarts := 0
 	_ = crdb.ExecuteCtx(crdb.WithMaxRetries(ctx, restartLimit), func(ctx context.Context, _ ...any) error {
 		span := startSpan(ctx, b.requests)
-		done, f = c.tx.Run(ctx, sets, func(i int) bool {
-			b.commitSentAt = time.Now()
-			return b.requests[i].beginCommit(b.commitSentAt.Add(b.commitBudget))
-		})
-		endSpan(span, f)
-		if f == nil {
-			for _, failures := range c.failures {
-				failures.Record(nil)
-			}
+		committed, failure = c.tx.Run(ctx, sets, beginCommit)
+		endSpan(span, failure)
+		c.recordAttempt(failure)
+		if failure == nil {
 			return nil
 		}
-		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.IsNegativeCounter(f.Err) {
-			c.metrics.negative.Inc()
-		}
-		c.failures[f.Class].Record(f.Err)
-		if f.Class != sqldb.Unknown {
+
+		if failure.Class != sqldb.Unknown {
 			for _, r := range b.requests {
 				r.rollback()
 			}
 		}
-		if f.Class == sqldb.Restart {
+
+		if failure.Class == sqldb.Restart {
 			restarts++
 			storage.Sleep(ctx, sqldb.BackoffAfter(restarts)) // crdb does not wait between attempts
 		}
-		return f
+		return failure
 	})
-	return done, f
+
+	return committed, failure
+}
+
+// recordAttempt reports a transaction's result to the metrics and the log. failure is nil after a commit.
+func (c *Committer) recordAttempt(failure *txn.Error) {
+	if failure == nil {
+		for _, failures := range c.failures {
+			failures.Record(nil)
+		}
+		return
+	}
+
+	c.metrics.failures.WithLabelValues(failure.Class.String()).Inc()
+	if sqldb.IsNegativeCounter(failure.Err) {
+		c.metrics.negative.Inc()
+	}
+	c.failures[failure.Class].Record(failure.Err)
 }
 
 // newFailureLogs returns a log for each [sqldb.Class], so that frequent conflicts do not hide another error.
 func newFailureLogs(log *zap.Logger) (logs []*failurelog.Log) {
 	for class := range sqldb.Unknown + 1 {
 		logs = append(logs, failurelog.New(log.With(zap.Stringer("class", class)),
-			"a write transaction failed; its writes are retried if that is safe and their deadlines allow", "write transactions have stopped failing"))
+			"a write transaction failed; its writes are retried if that is safe and their deadlines allow",
+			"write transactions have stopped failing"))
 	}
 	return logs
 }
 
 // answer sends each write of a committed batch its reply.
-func (c *Committer) answer(b *batch, done *txn.Attempt) {
+func (c *Committer) answer(b *batch, committed *txn.Attempt) {
 	for i, r := range b.requests {
-		v := done.ReplyTo(i)
-		c.metrics.outcomeOf(v).Inc()
-		r.reply <- v
+		reply := committed.ReplyTo(i)
+		c.metrics.outcomeOf(reply).Inc()
+		r.reply <- reply
 	}
 }
 
@@ -181,86 +215,115 @@ func (c *Committer) refuse(r *request, err error) {
 
 // resolveOutcome looks up whether a transaction with an unknown outcome has committed, and replies to
 // its writes. It returns false, without replies, if the writes were not applied and can run again.
-func (c *Committer) resolveOutcome(ctx context.Context, b *batch, f *txn.Error) bool {
-	if len(f.Attempt.Plan.Changes) == 0 || !guard.LookUp {
+func (c *Committer) resolveOutcome(ctx context.Context, b *batch, failure *txn.Error) bool {
+	if len(failure.Attempt.Plan.Changes) == 0 || !guard.LookUp {
 		return false // a batch of no-ops can simply run again
 	}
-	c.update(func() { b.isolated = true })
-	for n := 1; ; n++ {
-		applied, err := c.tx.LookUp(ctx, f.Attempt)
+
+	c.update(func() { b.isolated = true }) // other slots do not wait for the look-up
+	lastDeadline := slices.MaxFunc(b.requests, byDeadline).deadline
+
+	for tries := 1; ; tries++ {
+		applied, err := c.tx.LookUp(ctx, failure.Attempt)
 		switch {
 		case err == nil && applied:
 			c.metrics.lookUps.WithLabelValues("applied").Inc()
-			c.answer(b, f.Attempt)
+			c.answer(b, failure.Attempt)
 			return true
+
 		case err == nil:
 			c.metrics.lookUps.WithLabelValues("not applied").Inc()
 			return false
-		case ctx.Err() != nil || !time.Now().Before(slices.MaxFunc(b.requests, byDeadline).deadline):
+
+		case ctx.Err() != nil || !time.Now().Before(lastDeadline):
 			c.metrics.lookUps.WithLabelValues("nothing").Inc()
-			c.log.Error("could not find out whether a transaction committed; its clients get \"outcome unknown\"", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(errors.Join(f.Err, err)))
-			for i, v := range f.Attempt.Plan.Replies {
-				if !errors.Is(v.Err, txn.ErrAbandoned) {
-					f.Attempt.Plan.Replies[i] = txn.Reply{Err: fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, f.Err)}
+			c.log.Error(`could not find out whether a transaction committed; its clients get "outcome unknown"`,
+				zap.Stringer("attempt_id", failure.Attempt.ID), zap.Error(errors.Join(failure.Err, err)))
+
+			for i, reply := range failure.Attempt.Plan.Replies {
+				if !errors.Is(reply.Err, txn.ErrAbandoned) {
+					failure.Attempt.Plan.Replies[i] = txn.Reply{Err: fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, failure.Err)}
 				}
 			}
-			c.answer(b, f.Attempt)
+			c.answer(b, failure.Attempt)
 			return true
 		}
-		c.failures[sqldb.Unknown].Record(fmt.Errorf("look up the outcome: %w", err), zap.Stringer("attempt_id", f.Attempt.ID))
-		storage.Sleep(ctx, sqldb.BackoffAfter(n))
+
+		c.failures[sqldb.Unknown].Record(fmt.Errorf("look up the outcome: %w", err), zap.Stringer("attempt_id", failure.Attempt.ID))
+		storage.Sleep(ctx, sqldb.BackoffAfter(tries))
 	}
 }
 
 // requeueLocked puts a slot's writes of a failed batch back at the front of the slot's queue, which keeps
 // their order. If a retry is pointless, it refuses the writes instead and returns false.
-func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Slot, f *txn.Error) bool {
+func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Slot, failure *txn.Error) bool {
 	var writes []*request
 	for _, r := range b.requests {
+		if r.set.Slot != slot {
+			continue
+		}
+
 		switch {
-		case r.set.Slot != slot:
-		case ctx.Err() != nil:
-			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: f.Err})
-		case f.Class == sqldb.Broken && len(b.requests) == 1:
-			c.refuse(r, f.Err)
+		case ctx.Err() != nil: // the drain has timed out
+			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: failure.Err})
+		case failure.Class == sqldb.Broken && len(b.requests) == 1: // the database rejects this very write
+			c.refuse(r, failure.Err)
 		default:
 			r.rollback()
 			writes = append(writes, r)
 		}
 	}
-	q := &c.slots[slot]
-	if len(q.waiting) == 0 && len(writes) > 0 {
+
+	queue := &c.slots[slot]
+	if len(queue.waiting) == 0 && len(writes) > 0 {
 		turn := 0
 		if b.isolated { // queue last, so that a slot that keeps failing cannot starve other slots' retries
 			turn = len(c.turns)
 		}
 		c.turns = slices.Insert(c.turns, turn, slot)
 	}
-	q.waiting = slices.Insert(q.waiting, 0, writes...)
+
+	queue.waiting = slices.Insert(queue.waiting, 0, writes...)
 	c.waiting += len(writes)
 	c.metrics.retried.Add(float64(len(writes)))
 	return len(writes) > 0
 }
 
 // nextRetry schedules the next attempt for a slot of a failed batch. previous may be nil.
-func (c *Committer) nextRetry(previous *retryState, b *batch, f *txn.Error) *retryState {
-	s := &retryState{cause: f.Err, failures: cmp.Or(previous, &retryState{}).failures + 1, batchLimit: c.cfg.BatchLimit, minTimeLeft: refusalMargin}
-	wait := sqldb.BackoffAfter(s.failures)
-	switch pgErr, _ := errors.AsType[*pgconn.PgError](f.Err); {
-	case f.Class == sqldb.Broken: // one write is the cause: halve the batch until that write fails alone
-		wait, s.batchLimit, s.minTimeLeft = 0, (len(b.requests)+1)/2, 0
-	case sqldb.IsThrottled(f.Err):
-		most := min(throttleBase<<min(s.failures, 16), throttleMax, time.Until(slices.MinFunc(b.requests, byDeadline).deadline)-refusalMargin)
-		wait = most/2 + rand.N(max(most/2, 1)) //nolint:gosec // jitter
-	case pgErr != nil && pgErr.Code == "57014" && len(b.slots) == 1: // a statement timeout, which the next attempt will probably meet too
-		s.minTimeLeft = max(refusalMargin, time.Since(b.began))
+func (c *Committer) nextRetry(previous *retryState, b *batch, failure *txn.Error) *retryState {
+	retry := &retryState{cause: failure.Err, failures: 1, batchLimit: c.cfg.BatchLimit, minTimeLeft: refusalMargin}
+	if previous != nil {
+		retry.failures += previous.failures
 	}
-	s.notBefore, s.refuseUntil = time.Now().Add(wait), time.Now()
-	if len(b.slots) == 1 && (f.Class == sqldb.Outage || f.Class == sqldb.Unknown) {
-		s.refuseUntil = s.refuseUntil.Add(quarantineTime)
+
+	pgErr, _ := errors.AsType[*pgconn.PgError](failure.Err)
+	statementTimedOut := pgErr != nil && pgErr.Code == "57014"
+
+	wait := sqldb.BackoffAfter(retry.failures)
+	switch {
+	case failure.Class == sqldb.Broken: // one write is the cause: halve the batch until that write fails alone
+		wait = 0
+		retry.batchLimit = (len(b.requests) + 1) / 2
+		retry.minTimeLeft = 0
+
+	case sqldb.IsThrottled(failure.Err):
+		firstDeadline := slices.MinFunc(b.requests, byDeadline).deadline
+		longest := min(throttleBase<<min(retry.failures, 16), throttleMax, time.Until(firstDeadline)-refusalMargin)
+		wait = longest/2 + rand.N(max(longest/2, 1)) //nolint:gosec // jitter
+
+	case statementTimedOut && len(b.slots) == 1: // the slot's next attempt will probably take as long
+		retry.minTimeLeft = max(refusalMargin, time.Since(b.began))
 	}
+
+	now := time.Now()
+	retry.notBefore = now.Add(wait)
+	retry.refuseUntil = now
+	if len(b.slots) == 1 && (failure.Class == sqldb.Outage || failure.Class == sqldb.Unknown) {
+		retry.refuseUntil = now.Add(quarantineTime)
+	}
+
 	c.dispatchAfter(wait)
-	return s
+	return retry
 }
 
 func byDeadline(a, b *request) int { return a.deadline.Compare(b.deadline) }

@@ -11,8 +11,7 @@ const (
 	// slowAfter is the age from which a running transaction counts as slow, and other slots stop waiting
 	// for it. It is longer than a commit across two regions, and shorter than the database's timeouts.
 	slowAfter = 500 * time.Millisecond
-	// retriesPerWorker is how many connections are reserved for retried and slow transactions, per
-	// regular concurrent transaction.
+	// retriesPerWorker times Config.Workers is the number of connections for retried and slow transactions.
 	retriesPerWorker = 3
 	// maxLinger is the longest time for which a batch waits for more writes.
 	maxLinger = 5 * time.Millisecond
@@ -26,14 +25,14 @@ type slotQueue struct {
 	waiting []*request
 	batch   *batch      // the slot's transaction in flight, or nil
 	retry   *retryState // nil unless the slot's last transaction failed
-	// unlocked means that this slot was free when its last batch timed out on another slot's lock. Such
-	// slots share a batch only with each other, to avoid that lock.
+	// unlocked means that this slot's last batch timed out on the lock of another slot. Unlocked slots
+	// share a batch only with each other, so that their next batch does not wait for that lock again.
 	unlocked bool
 }
 
 // blocked reports whether the slot is being retried, or waits for a slow transaction.
-func (q *slotQueue) blocked(now time.Time) bool {
-	return q.retry != nil || q.batch != nil && q.batch.detached(now)
+func (queue *slotQueue) blocked(now time.Time) bool {
+	return queue.retry != nil || queue.batch != nil && queue.batch.detached(now)
 }
 
 // batch is a group of writes that share one in-flight transaction.
@@ -41,9 +40,9 @@ type batch struct {
 	requests     []*request
 	slots        []storage.Slot
 	began        time.Time
-	concurrent   int           // batches in flight at this batch's start, itself included; slow and isolated ones do not count
+	concurrent   int           // batches in flight when this batch started, itself included, without slow and isolated batches
 	isolated     bool          // the batch retries one slot, or looks up an unknown outcome
-	commitBudget time.Duration // a write with less time left stays out of the COMMIT
+	commitBudget time.Duration // the expected duration of COMMIT; the batch omits a write whose deadline is nearer
 	commitSentAt time.Time
 }
 
@@ -59,18 +58,20 @@ type inFlight struct {
 	newest            *batch // the regular batch that started last
 }
 
-func (c *Committer) inFlightLocked(now time.Time) (f inFlight) {
+func (c *Committer) inFlightLocked(now time.Time) (running inFlight) {
 	for _, b := range c.running {
 		if b.isolated {
-			f.isolated++
+			running.isolated++
 		}
+
 		if b.detached(now) {
-			f.detached++
+			running.detached++
 		} else {
-			f.regular, f.newest = f.regular+1, b
+			running.regular++
+			running.newest = b
 		}
 	}
-	return f
+	return running
 }
 
 // update changes the scheduler's state under its lock, then starts every transaction that may start.
@@ -78,14 +79,23 @@ func (c *Committer) inFlightLocked(now time.Time) (f inFlight) {
 func (c *Committer) update(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if change(); c.start == nil {
-		return
+
+	change()
+
+	if c.start == nil {
+		return // the committer is not running
 	}
-	for b := c.nextBatchLocked(); b != nil; b = c.nextBatchLocked() {
-		c.running = append(c.running, b)
-		c.start(b)
+
+	for {
+		next := c.nextBatchLocked()
+		if next == nil {
+			break
+		}
+		c.running = append(c.running, next)
+		c.start(next)
 	}
 	c.metrics.waiting.Set(float64(c.waiting))
+
 	if c.closed && c.waiting == 0 && len(c.running) == 0 {
 		c.start = nil
 		close(c.drained)
@@ -99,16 +109,21 @@ func (c *Committer) dispatchAfter(d time.Duration) *time.Timer {
 
 // capacityLocked reports whether a batch of healthy slots may start, and whether a retry may
 // start. Retries never take the last connection, so failing slots cannot stop healthy slots.
-func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bool) {
+func (c *Committer) capacityLocked(running inFlight, now time.Time) (regular, retry bool) {
 	if len(c.running) >= c.cfg.Connections(c.oneSlot) {
 		return false, false
 	}
-	ready := c.readyLocked(f, now)
-	regular = f.regular < c.cfg.Workers && (ready >= c.expected || !now.Before(c.lingerUntil))
-	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-f.isolated < 2*c.cfg.Workers
-	belowRetryLimit := f.detached < c.cfg.Workers*retriesPerWorker
-	firstRetry := f.isolated == 0 && f.regular > 0 // slow batches alone must not stop all retries
-	return regular || fullBatch, c.unhealthy > 0 && (belowRetryLimit || firstRetry)
+
+	ready := c.readyLocked(running, now)
+	lingering := ready < c.lingerFor && now.Before(c.lingerUntil)
+	freeWorker := running.regular < c.cfg.Workers && !lingering
+	// A full batch gains nothing by waiting, so it may run beside a worker's current batch.
+	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-running.isolated < 2*c.cfg.Workers
+
+	belowRetryLimit := running.detached < c.cfg.Workers*retriesPerWorker
+	firstRetry := running.isolated == 0 && running.regular > 0 // slow batches alone must not stop all retries
+
+	return freeWorker || fullBatch, c.unhealthy > 0 && (belowRetryLimit || firstRetry)
 }
 
 // nextBatchLocked takes the next batch out of the per-slot queues, or returns nil. Slots take turns,
@@ -116,71 +131,119 @@ func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bo
 // concurrent batch.
 func (c *Committer) nextBatchLocked() *batch {
 	now := time.Now()
-	f := c.inFlightLocked(now)
-	regular, retry := c.capacityLocked(f, now)
-	if !regular && !retry {
+	running := c.inFlightLocked(now)
+	regularMayStart, retryMayStart := c.capacityLocked(running, now)
+	if !regularMayStart && !retryMayStart {
 		return nil
 	}
-	b := &batch{began: now, concurrent: f.regular + 1, commitBudget: min(c.commitTime.get(), maxCommitBudget)}
-	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool {
-		q, first := &c.slots[slot], len(b.requests) == 0
-		mayJoin := first || !b.isolated && !c.oneSlot && q.unlocked == c.slots[b.slots[0]].unlocked
-		mayStart := regular
-		if q.retry != nil {
-			mayStart = retry && first && !now.Before(q.retry.notBefore)
+
+	next := &batch{
+		began:        now,
+		concurrent:   running.regular + 1,
+		commitBudget: min(c.commitTime.get(), maxCommitBudget),
+	}
+
+	skipped := c.turns[:0] // filters c.turns in place
+	for _, slot := range c.turns {
+		queue := &c.slots[slot]
+
+		mayStart := regularMayStart
+		if queue.retry != nil {
+			mayStart = retryMayStart && !now.Before(queue.retry.notBefore)
 		}
-		if q.batch != nil || len(b.requests) >= c.cfg.BatchLimit || !mayJoin || !mayStart {
-			return false
+
+		if mayStart && c.mayJoinLocked(next, queue) {
+			c.takeLocked(next, slot)
+		} else {
+			skipped = append(skipped, slot)
 		}
-		c.takeLocked(b, slot)
+	}
+	c.turns = skipped
+
+	if len(next.requests) == 0 {
+		return nil
+	}
+
+	// Only the batch's last slot can have writes that did not fit.
+	last := next.slots[len(next.slots)-1]
+	if len(c.slots[last].waiting) > 0 {
+		c.insertTurnLocked(last)
+	}
+
+	return next
+}
+
+// mayJoinLocked reports whether a slot's waiting writes may join a batch that is being formed.
+func (c *Committer) mayJoinLocked(b *batch, queue *slotQueue) bool {
+	switch {
+	case queue.batch != nil: // a second transaction could reorder the slot's writes
+		return false
+	case len(b.requests) == 0:
 		return true
+	case len(b.requests) >= c.cfg.BatchLimit || c.oneSlot:
+		return false
+	case b.isolated || queue.retry != nil: // a slot that is retried shares no transaction
+		return false
+	default:
+		return queue.unlocked == c.slots[b.slots[0]].unlocked
+	}
+}
+
+// insertTurnLocked puts a slot back into the run queue, before the first slot whose writes arrived later.
+// So a busy slot neither starves nor overtakes other slots.
+func (c *Committer) insertTurnLocked(slot storage.Slot) {
+	arrived := c.slots[slot].waiting[0].arrived
+	position := slices.IndexFunc(c.turns, func(other storage.Slot) bool {
+		return c.slots[other].waiting[0].arrived.After(arrived)
 	})
-	if len(b.requests) == 0 {
-		return nil
+	if position < 0 {
+		position = len(c.turns)
 	}
-	if last := b.slots[len(b.slots)-1]; len(c.slots[last].waiting) > 0 {
-		// The slot's remaining writes get their turn by their age, so a busy slot neither starves nor overtakes others.
-		newer := slices.IndexFunc(c.turns, func(slot storage.Slot) bool {
-			return c.slots[slot].waiting[0].arrived.After(c.slots[last].waiting[0].arrived)
-		})
-		if newer < 0 {
-			newer = len(c.turns)
-		}
-		c.turns = slices.Insert(c.turns, newer, last)
-	}
-	return b
+
+	c.turns = slices.Insert(c.turns, position, slot)
 }
 
 // takeLocked moves as many of a slot's waiting writes into a batch as fit.
 func (c *Committer) takeLocked(b *batch, slot storage.Slot) {
-	q := &c.slots[slot]
-	if c.pruneLocked(q, b.began) {
+	queue := &c.slots[slot]
+	c.pruneLocked(queue, b.began)
+	if len(queue.waiting) == 0 {
 		return
 	}
-	n := min(len(q.waiting), c.cfg.BatchLimit-len(b.requests))
-	if q.retry != nil {
-		b.isolated, n = true, min(n, q.retry.batchLimit)
+
+	count := min(len(queue.waiting), c.cfg.BatchLimit-len(b.requests))
+	if queue.retry != nil {
+		b.isolated = true
+		count = min(count, queue.retry.batchLimit)
 	}
-	b.requests, b.slots = append(b.requests, q.waiting[:n]...), append(b.slots, slot)
-	q.waiting, q.batch = slices.Delete(q.waiting, 0, n), b
-	c.waiting -= n
+
+	b.requests = append(b.requests, queue.waiting[:count]...)
+	b.slots = append(b.slots, slot)
+
+	queue.batch = b
+	queue.waiting = slices.Delete(queue.waiting, 0, count)
+	c.waiting -= count
 }
 
-// pruneLocked drops writes whose callers have given up, and reports whether the queue is empty.
-// If the slot's last transaction failed, it refuses writes with too little time for a retry.
+// pruneLocked removes the writes of callers that have given up from a slot's queue.
+// If the slot's last transaction failed, pruneLocked also refuses writes with too little time for a retry.
 // Their callers then get the database's error instead of a timeout.
-func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
-	before := len(q.waiting)
-	q.waiting = slices.DeleteFunc(q.waiting, func(r *request) bool {
-		gone := !now.Before(r.deadline) || r.state.Load() == abandoned
-		if !gone && q.retry != nil && q.retry.tooLate(r, now) {
-			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: q.retry.cause})
-			return true
+func (c *Committer) pruneLocked(queue *slotQueue, now time.Time) {
+	kept := queue.waiting[:0]
+	for _, r := range queue.waiting {
+		switch {
+		case !now.Before(r.deadline) || r.state.Load() == abandoned:
+			// The caller needs no reply.
+		case queue.retry != nil && queue.retry.tooLate(r, now):
+			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: queue.retry.cause})
+		default:
+			kept = append(kept, r)
 		}
-		return gone
-	})
-	c.waiting -= before - len(q.waiting)
-	return len(q.waiting) == 0
+	}
+
+	c.waiting -= len(queue.waiting) - len(kept)
+	clear(queue.waiting[len(kept):]) // lets the garbage collector free the removed requests
+	queue.waiting = kept
 }
 
 // committedLocked records the latency of a committed batch, and decides whether the next batch waits for
@@ -191,19 +254,24 @@ func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
 // many writes as were just in flight or waiting. Clients that each wait for their reply reach that
 // number at once, and a single client never waits.
 func (c *Committer) committedLocked(b *batch, now time.Time) {
-	f := c.inFlightLocked(now)
-	perWorker := (max(b.concurrent, f.regular) + c.cfg.Workers - 1) / c.cfg.Workers
+	running := c.inFlightLocked(now)
+	// A worker that ran two batches at once needed only half of the time for each batch.
+	perWorker := (max(b.concurrent, running.regular) + c.cfg.Workers - 1) / c.cfg.Workers
 	c.latency.add(min(now.Sub(b.began), slowAfter) / time.Duration(perWorker))
 	c.commitTime.add(now.Sub(b.commitSentAt))
-	writes := len(b.requests) + c.readyLocked(f, now)
-	busy := b.began.Sub(c.lingerUntil) < maxLinger
-	c.expected, c.lingerUntil = 0, time.Time{}
+
+	writes := len(b.requests) + c.readyLocked(running, now)
+	busy := b.began.Sub(c.lingerUntil) < maxLinger // this batch closely followed concurrent writes
+
+	c.lingerFor = 0
+	c.lingerUntil = time.Time{}
 	if writes == 1 || b.isolated || c.oneSlot {
 		return
 	}
+
 	c.lingerUntil = now.Add(maxLinger)
 	if busy && len(b.requests) > 1 {
-		c.expected = min(writes, c.cfg.BatchLimit, lingerWrites)
+		c.lingerFor = min(writes, c.cfg.BatchLimit, lingerWrites)
 		c.dispatchAfter(maxLinger)
 	}
 }

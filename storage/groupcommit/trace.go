@@ -20,10 +20,12 @@ func startSpan(ctx context.Context, requests []*request) (span trace.Span) {
 		if !r.span.IsRecording() {
 			continue
 		}
+
 		if span == nil {
 			_, span = r.span.TracerProvider().Tracer("likewise").Start(trace.ContextWithSpan(ctx, r.span), "transaction",
 				trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attribute.Int("likewise.writes", len(requests))))
 		}
+
 		span.AddLink(trace.Link{SpanContext: r.span.SpanContext()})
 		r.span.AddLink(trace.Link{SpanContext: span.SpanContext()})
 	}
@@ -32,12 +34,13 @@ func startSpan(ctx context.Context, requests []*request) (span trace.Span) {
 
 // endSpan ends a span from startSpan. It records only the class of a failure, because the text of an SQL error could
 // contain a user id.
-func endSpan(span trace.Span, f *txn.Error) {
+func endSpan(span trace.Span, failure *txn.Error) {
 	if span == nil {
 		return
 	}
-	if f != nil {
-		span.SetStatus(codes.Error, f.Class.String())
+
+	if failure != nil {
+		span.SetStatus(codes.Error, failure.Class.String())
 	}
 	span.End()
 }
