@@ -37,14 +37,19 @@ func (c *Clock) Observe(t time.Time) {
 	if t.IsZero() {
 		return
 	}
+
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if now.After(c.rotate) {
-		c.older, c.newer, c.rotate = c.newer, clockSample{}, now.Add(clockWindow)
+		c.older = c.newer
+		c.newer = clockSample{}
+		c.rotate = now.Add(clockWindow)
 	}
+
 	if t.After(c.newer.at(now)) {
-		c.newer = clockSample{database: t.Round(0), local: now} // without t's own monotonic reading
+		c.newer = clockSample{database: t.Round(0), local: now} // Round(0) strips the monotonic clock reading
 	}
 }
 
@@ -53,7 +58,9 @@ func (c *Clock) Now() time.Time {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	older, newer := c.older.at(now), c.newer.at(now)
+
+	older := c.older.at(now)
+	newer := c.newer.at(now)
 	if older.After(newer) {
 		return older
 	}

@@ -81,7 +81,7 @@ func (e *CursorExpiredError) Error() string {
 
 // CursorRewoundError means that a restore or failover has lost changes that a reader of the change log has seen.
 type CursorRewoundError struct {
-	// AsOf is the as-of of the page that returned the cursor.
+	// AsOf is the time up to which the reader had received every change.
 	AsOf time.Time
 }
 

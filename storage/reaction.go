@@ -22,8 +22,8 @@ type (
 // Connect sets this limit. A UserID is at most three times as long.
 const MaxSubject = 255
 
-// MadeUpPrefix starts the ids of made-up users, which hold the reactions of imported totals. OpenID Connect
-// allows only ASCII in a subject, so the prefix excludes no id of a login service.
+// MadeUpPrefix starts the ids of made-up users. An import that has only a video's totals creates one such user for each
+// reaction. OpenID Connect allows only ASCII in a subject, so no real user's id has this prefix.
 const MadeUpPrefix = "§total:"
 
 // UserIDRule describes a valid user id, for error messages.
@@ -50,6 +50,7 @@ func (u UserID) IsVisitor() bool { return strings.HasPrefix(string(u), VisitorPr
 
 func escape(subject string) UserID {
 	const digits = "0123456789ABCDEF"
+
 	id := make([]byte, 0, 3*MaxSubject)
 	for _, c := range []byte(subject) {
 		if isPlainByte(c) {
@@ -58,6 +59,7 @@ func escape(subject string) UserID {
 			id = append(id, '!', digits[c>>4], digits[c&0xF])
 		}
 	}
+
 	if len(id) == len(subject) {
 		return UserID(subject) // saves an allocation
 	}
@@ -70,11 +72,13 @@ func DecodeUserID(id UserID) string {
 	if !strings.Contains(string(id), "!") {
 		return string(id)
 	}
+
 	subject := make([]byte, 0, MaxSubject)
 	for i := 0; i < len(id); i++ {
 		if id[i] == '!' && i+2 < len(id) {
 			if longer, err := hex.AppendDecode(subject, []byte(id[i+1:i+3])); err == nil {
-				subject, i = longer, i+2
+				subject = longer
+				i += 2
 				continue
 			}
 		}

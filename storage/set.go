@@ -28,20 +28,20 @@ type Set struct {
 	// An erasure and an operator's undo also succeed on a deleted video.
 	Cause Cause
 
-	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
-	// if the key has a row or a tombstone of that time or later. A new tombstone always gets the
-	// current time, because retention deletes tombstones in the order of their times.
+	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op if the row was updated at that
+	// time or later. A tombstone (the row of an undone reaction) always gets the current time, because the
+	// retention job deletes tombstones in the order of their times.
 	ImportedTime time.Time
 
-	// ReplaceBefore, if not zero, changes the condition of a write with an ImportedTime. The write
-	// is a no-op if the key has a row or a tombstone of the time ReplaceBefore or later.
+	// ReplaceBefore, if not zero, lets a write with an ImportedTime replace any row that was updated before
+	// ReplaceBefore. The write is a no-op if the row is newer.
 	ReplaceBefore time.Time
 
 	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
 	DryRun bool
 
-	// OverLimit marks the parts that the client's limits forbid the write to store. A write that needs such a part
-	// fails with a LimitError. A write of NONE never fails: it succeeds without storing its idempotency key.
+	// OverLimit says whether the client's limits forbid it to store a reaction or an idempotency key. A write that needs
+	// to store a forbidden item fails with a LimitError. A write of NONE succeeds, but without its idempotency key.
 	OverLimit Usage
 }
 
@@ -60,11 +60,10 @@ type Result struct {
 	Version  int64
 	Changed  bool
 
-	// Used marks the parts that the write stored. A repeat of an idempotency key stores nothing.
+	// Used says whether the write stored a reaction or an idempotency key. A repeat of an idempotency key stores nothing.
 	Used Usage
 
-	// CommittedAt is the database's clock, read after the commit. A count whose
-	// as-of is later includes this write.
+	// CommittedAt is the database's clock, read after the commit. Counts with a later AsOf include this write.
 	CommittedAt time.Time
 
 	// Identity identifies the database that committed the write. It changes whenever the database
@@ -86,15 +85,14 @@ type Counts struct {
 	AsOf time.Time
 }
 
-// MinTombstoneLifetime is the shortest time for which the row of an undone reaction must stay, so that no version is
-// given twice. A new row's version and a tombstone's age both count from the start of a transaction. Each of these two
-// transactions may then wait for its lock, for less than 5 s.
+// MinTombstoneLifetime is the shortest time for which the row of an undone reaction must stay. A new row takes its version
+// from the clock, so an earlier deletion could let the next row of the same key repeat a version. The undo and the next
+// write each read the clock when their transaction starts. Each may then wait up to 5 s for its lock, hence 10 s.
 //
 // The database's clock may go back by the amount by which the configured lifetime exceeds this minimum.
 const MinTombstoneLifetime = 10 * time.Second
 
-// State is the reaction of one (video, user). Version 0 means that there is
-// neither a row nor a tombstone.
+// State is the reaction of one (video, user). Version 0 means that the database has no row for the reaction.
 type State struct {
 	Reaction Reaction
 	Version  int64

@@ -41,6 +41,7 @@ func (homes *SlotRegions) Ranges() func(yield func(SlotRange, bool) bool) {
 			for end < Slots && homes[end] == homes[first] {
 				end++
 			}
+
 			if !yield(SlotRange{first, end - 1, homes[first]}, end == Slots) {
 				return
 			}

@@ -29,17 +29,31 @@ type Reader struct {
 // background loops in db.Loops.
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.Primary, db: db, statement: countSQL{text: db.SQL.Text("read_many_counter_shards")},
-		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
+		source:           storage.Primary,
+		pool:             db.Reads,
+		primary:          db.Primary,
+		db:               db,
+		statement:        countSQL{text: db.SQL.Text("read_many_counter_shards")},
+		clockUncertainty: db.ClockOffset,
+		timeout:          db.Timeouts.Read,
 	}}
-	if db.FollowerPool != nil {
-		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.FollowerPool, primary: db.Primary, db: db, statement: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
-			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: db.Timeouts.FollowerRead, // now() was rounded to microseconds
-		}, db.Clock(), db.Heartbeat.MinAsOf)
-		r.follower.checker = r.newFollowerChecker()
-		db.Loops = append(db.Loops, r.follower.watch)
+	if db.FollowerPool == nil {
+		return r
 	}
+
+	followerCounts := countQuery{
+		source:           storage.Follower,
+		pool:             db.FollowerPool,
+		primary:          db.Primary,
+		db:               db,
+		statement:        countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
+		clockUncertainty: db.ClockOffset + time.Microsecond, // the database rounds now() to microseconds
+		timeout:          db.Timeouts.FollowerRead,
+	}
+	r.follower = newFollower(db.Log, registerer, followerCounts, db.Clock(), db.Heartbeat.MinAsOf)
+	r.follower.checker = r.newFollowerChecker()
+	db.Loops = append(db.Loops, r.follower.watch)
+
 	return r
 }
 
@@ -75,13 +89,16 @@ func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos [
 	if source == storage.Follower && r.follower != nil {
 		return r.follower.read(ctx, videos)
 	}
+
 	q := &r.primaryCounts
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
+
 	counts, err := sqldb.RetryRead(ctx, q.pool, func() ([]storage.CountShards, error) { return q.read(ctx, videos) })
 	if err != nil {
 		return nil, sqldb.Unavailable(err)
 	}
+
 	r.db.Clock().Observe(counts[0].SnapshotTime().Add(q.clockUncertainty))
 	return counts, nil
 }
@@ -91,9 +108,15 @@ func (r *Reader) newFollowerChecker() followerChecker {
 	if r.db.SQL.Traits.FollowerReads {
 		return newStaleReadChecker(f.query, r.db, &f.lastVideo)
 	}
+
 	return &standbyChecker{
-		pool: r.db.FollowerPool, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(),
-		minAsOf: f.minAsOf, maxAge: r.db.MaxAge(), timeout: r.db.Timeouts.StandbyCheck,
+		pool:    r.db.FollowerPool,
+		primary: r.db.Primary,
+		text:    r.db.SQL.Text("follow_standby"),
+		clock:   r.db.Clock(),
+		minAsOf: f.minAsOf,
+		maxAge:  r.db.MaxAge(),
+		timeout: r.db.Timeouts.StandbyCheck,
 	}
 }
 
@@ -133,16 +156,22 @@ var errNoAsOf = errors.New("the server is not a standby, or has replayed no hear
 func (q *countQuery) query(ctx context.Context, videos []string, columns []any, add func() error) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
+
 	scan := func(rows pgx.Rows) error {
 		_, err := pgx.ForEachRow(rows, columns, add)
 		return err
 	}
-	identity = q.db.Identity() // before the query, so that counts from before a restore never get the new identity
-	if standby := q.source == storage.Follower && q.primary != nil; standby {
+
+	// Take the identity before the query. Otherwise counts from before a restore could be labelled as the restored database's.
+	identity = q.db.Identity()
+
+	onStandby := q.source == storage.Follower && q.primary != nil
+	if onStandby {
 		batch := &pgx.Batch{}
 		batch.Queue(q.statement.text, videos, identity).Query(scan)
 		return identity, pgsession.Send(ctx, q.pool, batch)
 	}
+
 	reported, err := q.primary.Query(ctx, q.pool, scan, q.statement.text, q.statement.arguments(videos)...)
 	return cmp.Or(reported, identity), err
 }
@@ -150,27 +179,40 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
 	ids := sqldb.Column(videos, func(v storage.VideoID) string { return string(v) })
 	counts := make([]storage.CountShards, len(videos))
+
 	var asOf, projected pgtype.Timestamptz
 	var position int64
 	var state storage.VideoState
 	var slot, likes, dislikes, rev pgtype.Int8 // NULL for a video without shards
-	identity, err := q.query(ctx, ids, []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}, func() error {
+	columns := []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}
+
+	identity, err := q.query(ctx, ids, columns, func() error {
 		if !asOf.Valid { // checked in every row, because a standby may be promoted between two rows
 			return errNoAsOf
 		}
+
 		c := &counts[position-1]
 		if projected.Valid {
 			c.ProjectionLag = max(0, asOf.Time.Sub(projected.Time))
 		}
-		c.Source, c.AsOf, c.Video = q.source, asOf.Time.Add(-q.clockUncertainty-c.ProjectionLag), state
+		c.AsOf = asOf.Time.Add(-q.clockUncertainty - c.ProjectionLag)
+		c.Source = q.source
+		c.Video = state
+
 		if slot.Valid {
-			c.Shards = append(c.Shards, storage.CounterShard{Slot: storage.Slot(slot.Int64), Likes: likes.Int64, Dislikes: dislikes.Int64, Rev: rev.Int64})
+			c.Shards = append(c.Shards, storage.CounterShard{
+				Slot:     storage.Slot(slot.Int64),
+				Likes:    likes.Int64,
+				Dislikes: dislikes.Int64,
+				Rev:      rev.Int64,
+			})
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range counts {
 		counts[i].Identity = identity
 	}

@@ -1,4 +1,5 @@
-// Package counts reads counts from the primary or from a follower, each with its as-of time.
+// Package counts reads counts from the primary or from a follower, a replica in the node's region.
+// Each count has an as-of: a time such that the count includes every write acknowledged before that time.
 //
 // counts.go reads and sums a video's counter shards. storage.Tally defines which reactions are counted.
 // follower.go tracks whether the region's follower can serve reads.

@@ -102,12 +102,12 @@ func (e *FollowerError) Error() string {
 
 func (e *FollowerError) Unwrap() error { return e.Cause }
 
-// follower reads counts from this region's standby or CockroachDB gateways. Until the first health check has finished, it
-// assumes that the follower is usable. It is safe for concurrent use.
+// follower reads counts from this region's PostgreSQL standby or CockroachDB replicas. Until the first health check has
+// finished, it assumes that they are usable. It is safe for concurrent use.
 type follower struct {
 	checker   followerChecker
-	query     countQuery     // requests run it with the SQL that the last health check chose
-	clock     *storage.Clock // read only
+	query     countQuery     // each read copies this query, and sets the SQL that the last health check chose
+	clock     *storage.Clock // the primary's time; a follower read never updates it
 	minAsOf   *sqldb.MinAsOf // rejects as-of times from before the primary's clock was set back
 	lastVideo lastVideo      // the video that health checks read
 	metrics   *followerMetrics
@@ -124,7 +124,7 @@ type followerChecker interface {
 // followerStatus is the result of a health check.
 type followerStatus struct {
 	state FollowerState
-	// asOf is the follower's as-of, or zero if unknown.
+	// asOf is the time up to which the follower has all writes, or zero if unknown.
 	asOf time.Time
 	// cause is why the follower is unhealthy.
 	cause error
@@ -146,9 +146,9 @@ func (a *lastVideo) get() storage.VideoID {
 	return ""
 }
 
-func newFollower(log *zap.Logger, registerer prometheus.Registerer, s countQuery, clock *storage.Clock, bound *sqldb.MinAsOf) *follower {
-	f := &follower{query: s, clock: clock, minAsOf: bound, log: log}
-	f.status.Store(&followerStatus{statement: &s.statement})
+func newFollower(log *zap.Logger, registerer prometheus.Registerer, q countQuery, clock *storage.Clock, minAsOf *sqldb.MinAsOf) *follower {
+	f := &follower{query: q, clock: clock, minAsOf: minAsOf, log: log}
+	f.status.Store(&followerStatus{statement: &q.statement})
 	f.metrics = newFollowerMetrics(registerer, f.lag)
 	return f
 }
@@ -157,11 +157,13 @@ func newFollower(log *zap.Logger, registerer prometheus.Registerer, s countQuery
 // rejects a result whose as-of time is unreliable because the primary's clock was set back.
 func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
 	f.lastVideo.put(videos[0])
+
 	status := f.status.Load()
 	if !status.state.servesReads() {
 		f.metrics.refused.Inc()
 		return nil, &FollowerError{State: status.state, Cause: status.cause}
 	}
+
 	q := f.query
 	q.statement = *status.statement
 	got, err := q.read(ctx, videos)
@@ -177,6 +179,7 @@ func (f *follower) checkRead(ctx context.Context, got []storage.CountShards, err
 	if err != nil {
 		return nil, f.readError(ctx, err)
 	}
+
 	f.metrics.answered.Inc()
 	return got, nil
 }
@@ -186,6 +189,7 @@ func (f *follower) readError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	f.metrics.failed.Inc()
 	return followerError(err)
 }
@@ -203,7 +207,8 @@ func followerError(err error) *FollowerError {
 // lag returns how far the follower's as-of is behind the primary's clock. The lag keeps
 // growing while the follower or the primary is down.
 func (f *follower) lag() (lag time.Duration, known bool) {
-	seen, now := f.status.Load().asOf, f.clock.Now()
+	seen := f.status.Load().asOf
+	now := f.clock.Now()
 	if seen.IsZero() || now.IsZero() {
 		return 0, false
 	}
@@ -213,39 +218,44 @@ func (f *follower) lag() (lag time.Duration, known bool) {
 // watch checks the follower's health periodically until ctx is done.
 func (f *follower) watch(ctx context.Context) {
 	for ctx.Err() == nil {
-		v := f.checker.check(ctx)
+		status := f.checker.check(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		f.publish(v)
+
+		f.publish(status)
 		storage.SleepJitter(ctx, followerCheckInterval*9/10, followerCheckInterval*11/10)
 	}
 }
 
 // publish applies a health check's result to requests and metrics, and logs a state change.
-func (f *follower) publish(v followerStatus) {
+func (f *follower) publish(status followerStatus) {
 	last := f.status.Load()
-	if v.asOf.IsZero() {
-		v.asOf = last.asOf
+	if status.asOf.IsZero() {
+		status.asOf = last.asOf
 	}
-	v.statement = cmp.Or(v.statement, last.statement)
-	f.status.Store(&v)
-	f.metrics.setState(v.state)
-	if last.state != v.state {
-		f.logState(v)
+	status.statement = cmp.Or(status.statement, last.statement)
+
+	f.status.Store(&status)
+	f.metrics.setState(status.state)
+	if last.state != status.state {
+		f.logState(status)
 	}
 }
 
-func (f *follower) logState(v followerStatus) {
-	fields := []zap.Field{zap.Stringer("state", v.state)}
+func (f *follower) logState(status followerStatus) {
+	fields := []zap.Field{zap.Stringer("state", status.state)}
 	if lag, known := f.lag(); known {
 		fields = append(fields, zap.Duration("lag", lag))
 	}
-	if v.state == FollowerUp {
+
+	if status.state == FollowerUp {
 		f.log.Info("follower is up", fields...)
 		return
 	}
-	f.log.Warn("follower state changed", append(fields, zap.NamedError("error", v.cause), zap.String("means", v.state.meaning()))...)
+
+	fields = append(fields, zap.NamedError("error", status.cause), zap.String("means", status.state.meaning()))
+	f.log.Warn("follower state changed", fields...)
 }
 
 // meaning explains the state to an operator.
@@ -256,7 +266,8 @@ func (s FollowerState) meaning() string {
 	case FollowerPaused:
 		return "WAL replay is paused: resume it with pg_wal_replay_resume()"
 	case FollowerWrongDatabase:
-		return "the standby holds another database, or has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct --follower-url"
+		return "the standby holds another database, or has not replayed the primary's last restart or restore: " +
+			"if this lasts, rebuild the standby or correct --follower-url"
 	case FollowerPromoted:
 		return "--follower-url leads to a primary, as is usual just after a failover: if this lasts, start a standby and add its host to that URL"
 	case FollowerNoHeartbeat:

@@ -14,24 +14,29 @@ type followerMetrics struct {
 }
 
 func newFollowerMetrics(registerer prometheus.Registerer, lag func() (time.Duration, bool)) *followerMetrics {
-	f := promauto.With(registerer)
-	f.NewGaugeFunc(prometheus.GaugeOpts{
+	factory := promauto.With(registerer)
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_follower_lag_seconds",
-		Help: "How far this region's follower is behind the primary's clock; NaN until known. High: replay is paused or slow, the region is partitioned, or the primary is down.",
+		Help: "How far this region's follower is behind the primary's clock; NaN until known. High: replay is paused or slow, " +
+			"the region is partitioned, or the primary is down.",
 	}, func() float64 {
 		if lag, known := lag(); known {
 			return lag.Seconds()
 		}
 		return math.NaN()
 	})
-	states := f.NewGaugeVec(prometheus.GaugeOpts{
+
+	states := factory.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "likewise_storage_follower_state",
-		Help: "1 for the current state of this region's follower. In states other than up and lagging, counts come from the primary, or grow older (paused).",
+		Help: "1 for the current state of this region's follower. In states other than up and lagging, " +
+			"counts come from the primary, or grow older (paused).",
 	}, []string{"state"})
-	reads := f.NewCounterVec(prometheus.CounterOpts{
+	reads := factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "likewise_storage_follower_reads_total",
-		Help: "Reads from this region's follower by outcome. Many failed or refused reads mean that the follower is unusable; its state and the log say why.",
+		Help: "Reads from this region's follower by outcome. " +
+			"Many failed or refused reads mean that the follower is unusable; its state and the log say why.",
 	}, []string{"outcome"})
+
 	m := &followerMetrics{
 		states:   map[FollowerState]prometheus.Gauge{},
 		answered: reads.WithLabelValues("answered"),

@@ -33,15 +33,15 @@ type prober interface {
 type readableTime struct {
 	// at is the value for AS OF SYSTEM TIME. Zero selects the database's default.
 	at time.Time
-	// asOf is the as-of of a read at that timestamp.
+	// asOf is the time up to which a read at that timestamp includes all writes.
 	asOf time.Time
 }
 
 // staleSearch finds the newest timestamp that a partitioned region can read. The region's replicas
-// serve reads up to the last timestamp that was closed before the partition. Reads at later timestamps
-// block until they time out, so the search probes in the background and requests never have to wait
-// for such a timeout. A replica that has served a timestamp keeps serving it and all earlier ones. The
-// search therefore remembers the newest whole second that succeeded, and tries newer ones.
+// serve reads up to the closed timestamp (the time up to which they have all writes), which the partition stops.
+// Reads at later timestamps block until they time out. The search runs in the background, so that no request waits
+// for such a timeout. A replica that has served a timestamp keeps serving it and all earlier timestamps. The
+// search therefore remembers the newest whole second that succeeded, and tries newer timestamps.
 //
 // It is a state machine that advances with each round of trial reads.
 type staleSearch struct {
@@ -51,59 +51,66 @@ type staleSearch struct {
 
 // round tries follower reads until one timestamp is readable. now is the database's time, or zero if
 // unknown. If all reads fail, round returns the last error.
-func (l *staleSearch) round(ctx context.Context, now time.Time, p prober) (readableTime, error) {
+func (s *staleSearch) round(ctx context.Context, now time.Time, p prober) (readableTime, error) {
 	asOf, err := p.probe(ctx, time.Time{})
 	if err == nil {
-		l.best, l.tries = asOf.Truncate(time.Second), 0
+		s.best = asOf.Truncate(time.Second)
+		s.tries = 0
 		return readableTime{asOf: asOf}, nil
 	}
 	if now.IsZero() {
 		return readableTime{}, err
 	}
-	if l.best.Before(now.Add(historyMargin - followerHistory)) {
-		l.best = time.Time{}
+
+	if s.best.Before(now.Add(historyMargin - followerHistory)) {
+		s.best = time.Time{} // CockroachDB will soon delete the row versions of that time
 	}
-	if l.best.IsZero() {
-		return l.search(ctx, now, p, err)
+	if s.best.IsZero() {
+		return s.search(ctx, now, p)
 	}
-	if at := l.newer(now); !at.IsZero() {
+
+	if at := s.newer(now); !at.IsZero() {
 		if _, err := p.probe(ctx, at); err == nil {
-			l.best = at
-			return l.result(), nil
+			s.best = at
+			return s.result(), nil
 		}
 	}
-	if _, err := p.probe(ctx, l.best); err != nil {
-		l.best = time.Time{} // the replica that served it is gone: search again in the next round
+
+	if _, err := p.probe(ctx, s.best); err != nil {
+		s.best = time.Time{} // the replica that served this timestamp is gone, so the next round searches again
 		return readableTime{}, err
 	}
-	return l.result(), nil
+	return s.result(), nil
 }
 
-func (l *staleSearch) result() readableTime { return readableTime{at: l.best, asOf: l.best} }
+func (s *staleSearch) result() readableTime { return readableTime{at: s.best, asOf: s.best} }
 
 // newer returns a timestamp to try that is after the newest one known to be readable, or zero if
 // there is none. Successive calls rotate through the candidates.
-func (l *staleSearch) newer(now time.Time) time.Time {
+func (s *staleSearch) newer(now time.Time) time.Time {
 	var candidates []time.Time
 	for _, step := range staleReadAges() {
-		if at := now.Add(-step).Truncate(time.Second); at.After(l.best) {
+		if at := now.Add(-step).Truncate(time.Second); at.After(s.best) {
 			candidates = append(candidates, at)
 		}
 	}
 	if len(candidates) == 0 {
 		return time.Time{}
 	}
-	l.tries++
-	return candidates[l.tries%len(candidates)]
+
+	s.tries++
+	return candidates[s.tries%len(candidates)]
 }
 
 // search finds a timestamp at which the local replicas can serve counts. It tries reads at increasingly old timestamps.
-func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err error) (readableTime, error) {
-	for _, step := range staleReadAges() {
-		at := now.Add(-step).Truncate(time.Second)
-		if _, err = p.probe(ctx, at); err == nil {
-			l.best = at
-			return l.result(), nil
+func (s *staleSearch) search(ctx context.Context, now time.Time, p prober) (readableTime, error) {
+	var err error
+	for _, age := range staleReadAges() {
+		at := now.Add(-age).Truncate(time.Second)
+		_, err = p.probe(ctx, at)
+		if err == nil {
+			s.best = at
+			return s.result(), nil
 		}
 	}
 	return readableTime{}, err
@@ -117,7 +124,7 @@ type staleReadChecker struct {
 	search    staleSearch
 	query     countQuery
 	sql       *sqldb.Catalog
-	clock     *storage.Clock // read only
+	clock     *storage.Clock // the database's time; the checker never updates it
 	lastVideo *lastVideo
 
 	at        time.Time // the AS OF SYSTEM TIME of the current count query; zero: the database's default
@@ -126,38 +133,45 @@ type staleReadChecker struct {
 
 // newStaleReadChecker returns a health check for CockroachDB's follower reads. Its trial reads
 // may block, so they use their own connection pool, which has a short statement timeout.
-func newStaleReadChecker(s countQuery, db *sqldb.DB, video *lastVideo) *staleReadChecker {
-	s.pool, s.timeout = db.Probes, 5*db.Timeouts.Probe // expires if the server does not even report its statement timeout
-	return &staleReadChecker{query: s, sql: db.SQL, clock: db.Clock(), lastVideo: video, statement: &s.statement}
+func newStaleReadChecker(query countQuery, db *sqldb.DB, video *lastVideo) *staleReadChecker {
+	query.pool = db.Probes
+	query.timeout = 5 * db.Timeouts.Probe // expires if the server does not even report its statement timeout
+
+	return &staleReadChecker{query: query, sql: db.SQL, clock: db.Clock(), lastVideo: video, statement: &query.statement}
 }
 
-func (l *staleReadChecker) check(ctx context.Context) followerStatus {
-	found, err := l.search.round(ctx, l.clock.Now(), l)
+func (s *staleReadChecker) check(ctx context.Context) followerStatus {
+	found, err := s.search.round(ctx, s.clock.Now(), s)
 	if err != nil {
 		return followerStatus{state: FollowerDown, cause: err}
 	}
-	statement, err := l.statementAt(found.at)
+
+	statement, err := s.statementAt(found.at)
 	if err != nil {
 		return followerStatus{state: FollowerDown, cause: err}
 	}
-	l.at, l.statement = found.at, statement
-	v := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-l.query.clockUncertainty), statement: statement}
+	s.at = found.at
+	s.statement = statement
+
+	status := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-s.query.clockUncertainty), statement: statement}
 	if !found.at.IsZero() {
-		v.state, v.cause = FollowerLagging, errReplicasBehind
+		status.state = FollowerLagging
+		status.cause = errReplicasBehind
 	}
-	return v
+	return status
 }
 
 // probe reads the counts of the most recently requested video. It uses the same query as client
 // requests, so it reads rows of every region, as they do.
-func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
-	statement, err := l.statementAt(at)
+func (s *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
+	statement, err := s.statementAt(at)
 	if err != nil {
 		return time.Time{}, err
 	}
-	q := l.query
+
+	q := s.query
 	q.statement = *statement
-	counts, err := q.read(ctx, []storage.VideoID{l.lastVideo.get()})
+	counts, err := q.read(ctx, []storage.VideoID{s.lastVideo.get()})
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -167,14 +181,15 @@ func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, 
 // statementAt returns the statement that reads at a timestamp. It uses whole seconds to limit
 // the number of distinct statements. The zero time selects the database's default
 // timestamp.
-func (l *staleReadChecker) statementAt(at time.Time) (*countSQL, error) {
+func (s *staleReadChecker) statementAt(at time.Time) (*countSQL, error) {
 	switch {
-	case at.Equal(l.at):
-		return l.statement, nil
+	case at.Equal(s.at):
+		return s.statement, nil
 	case at.IsZero():
-		return &l.query.statement, nil
+		return &s.query.statement, nil
 	}
-	past := sqldb.Scope{Dialect: l.sql.Traits, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
+
+	past := sqldb.Scope{Dialect: s.sql.Traits, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
 	text, err := sqldb.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql", past)
 	return &countSQL{text: text, unprepared: true}, err
 }

@@ -24,7 +24,7 @@ type standbyChecker struct {
 	pool    *pgxpool.Pool
 	primary *pgsession.PrimaryTracker
 	text    string         // the health query
-	clock   *storage.Clock // read only
+	clock   *storage.Clock // the primary's time; the checker never updates it
 	minAsOf *sqldb.MinAsOf
 	maxAge  time.Duration
 	timeout time.Duration // of one check
@@ -38,61 +38,65 @@ type standbyChecker struct {
 type standbyReport struct {
 	recovering, paused bool
 	otherIdentity      bool       // the heartbeat is from another database, or predates a restart
-	heartbeat          *time.Time // nil: none was replayed
+	heartbeat          *time.Time // nil if the standby has replayed no heartbeat
 }
 
-func (l *standbyChecker) check(ctx context.Context) followerStatus {
-	if l.last.state == FollowerPromoted && time.Since(l.reconnected) > reconnectInterval {
-		l.reconnect(ctx)
+func (s *standbyChecker) check(ctx context.Context) followerStatus {
+	if s.last.state == FollowerPromoted && time.Since(s.reconnected) > reconnectInterval {
+		s.reconnect(ctx)
 	}
-	report, err := l.query(ctx)
+
+	report, err := s.query(ctx)
 	if err != nil {
-		return l.recordFailure(err)
+		return s.recordFailure(err)
 	}
-	l.failures = 0
-	l.last = followerStatus{state: report.state(l.clock.Now(), l.minAsOf, l.tolerance())}
+
+	s.failures = 0
+	s.last = followerStatus{state: report.state(s.clock.Now(), s.minAsOf, s.tolerance())}
 	if report.heartbeat != nil && report.recovering {
-		l.last.asOf = *report.heartbeat
+		s.last.asOf = *report.heartbeat
 	}
-	return l.last
+	return s.last
 }
 
 // reconnect replaces the pool's connections, because a promotion leaves them open. A new connection
 // can reach a standby through another host of the URL, a DNS name or a load balancer.
 // reconnect waits for that connection, so that a slow search does not fail the next health check.
-func (l *standbyChecker) reconnect(ctx context.Context) {
+func (s *standbyChecker) reconnect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reconnectInterval)
 	defer cancel()
-	l.pool.Reset()
-	_ = l.pool.Ping(ctx) // the next health check reports a failure
-	l.reconnected = time.Now()
+
+	s.pool.Reset()
+	_ = s.pool.Ping(ctx) // the next health check reports a failure
+	s.reconnected = time.Now()
 }
 
-func (l *standbyChecker) query(ctx context.Context) (standbyReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+func (s *standbyChecker) query(ctx context.Context) (standbyReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
+
 	var r standbyReport
-	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.heartbeat, &r.otherIdentity)
+	err := s.pool.QueryRow(ctx, s.text, s.primary.Identity()).Scan(&r.recovering, &r.paused, &r.heartbeat, &r.otherIdentity)
 	return r, err
 }
 
 // recordFailure records a failed check. The standby keeps its state until
 // failuresBeforeDown checks in a row have failed.
-func (l *standbyChecker) recordFailure(err error) followerStatus {
-	l.failures++
-	if l.failures >= failuresBeforeDown || l.last.state == 0 {
-		l.last = followerStatus{state: FollowerDown, cause: err}
+func (s *standbyChecker) recordFailure(err error) followerStatus {
+	s.failures++
+	if s.failures >= failuresBeforeDown || s.last.state == 0 {
+		s.last = followerStatus{state: FollowerDown, cause: err}
 	}
-	return l.last
+	return s.last
 }
 
 // tolerance returns the heartbeat age above which the standby counts as lagging. The limit
 // is halved for a lagging standby, so that the state does not flap.
-func (l *standbyChecker) tolerance() time.Duration {
-	if l.last.state == FollowerLagging {
-		return l.maxAge / 2
+func (s *standbyChecker) tolerance() time.Duration {
+	if s.last.state == FollowerLagging {
+		return s.maxAge / 2
 	}
-	return l.maxAge
+	return s.maxAge
 }
 
 // state derives the follower's state from the result of a standby's health query. now is the

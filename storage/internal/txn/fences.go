@@ -26,6 +26,6 @@ func fenced(s sqldb.Statements, name sqldb.Statement) string { return s[name] }
 // It stays below 2^53 until the year 2255.
 //
 // The version exceeds every version of an earlier row of the same key. A row changes far less often than once a
-// microsecond, so its version does not outrun the clock. Only the sweeper deletes a row, and only after the tombstone
-// lifetime. [storage.MinTombstoneLifetime] explains how far the clock may go back.
+// microsecond, so its version does not outrun the clock. Only the retention job deletes a row, and only long after
+// the row's last change. [storage.MinTombstoneLifetime] explains how far the clock may go back.
 func (snap *snapshot) firstVersion(storage.Slot) int64 { return snap.began.UnixMicro() }

@@ -25,14 +25,16 @@ SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.co
 	unfencedInsertSQL = `
 INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
 SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coalesce(u.updated_at, now())
-  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::TIMESTAMPTZ[])
+       AS u (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
     ON CONFLICT (slot, video_id, user_id) DO UPDATE
    SET reaction = excluded.reaction, version = excluded.version, counter_slot = excluded.counter_slot, updated_at = excluded.updated_at`
 
 	unfencedUpdateSQL = `
 UPDATE reactions AS r
    SET reaction = u.reaction, version = u.version, counter_slot = u.counter_slot, updated_at = coalesce(u.updated_at, now())
-  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[], $9::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read, updated_at)
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[], $9::TIMESTAMPTZ[])
+       AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read, updated_at)
  WHERE r.slot = u.slot AND r.video_id = u.video_id AND r.user_id = u.user_id AND $8::INT8 > 0`
 
 	unfencedHeadsSQL = `
@@ -58,11 +60,13 @@ func (snap *snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements,
 	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
+
 	var slot, offset int64
 	var video, user *string
 	var reaction *storage.Reaction
 	var version, counterSlot *int64
 	columns := []any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot, &snap.began}
+
 	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(sqldb.ForEach(columns, func() {
 		snap.heads[storage.Slot(slot)] = offset
 		if video != nil {
@@ -81,6 +85,7 @@ func fenced(s sqldb.Statements, name sqldb.Statement) string {
 	if guard.Fences {
 		return s[name]
 	}
+
 	return map[sqldb.Statement]string{
 		"insert_reactions": unfencedInsertSQL,
 		"update_reactions": unfencedUpdateSQL,

@@ -34,9 +34,9 @@ func recordKeyOf(s storage.Set) recordKey { return recordKey{keyOf(s), s.Idempot
 // row is a reaction row as read, with the batch's writes so far applied to it.
 type row struct {
 	storage.State
-	counterSlot storage.Slot
-	versionRead int64     // 0: there was no row
-	updatedAt   time.Time // zero: the time of this transaction
+	counterSlot storage.Slot // names the counter shard that counts the reaction
+	versionRead int64        // the version in the database, or 0 if the database has no such row
+	updatedAt   time.Time    // if zero, the row gets the time of this transaction
 }
 
 // idempotencyRecord is the request hash and the result stored under an idempotency key.
@@ -72,8 +72,11 @@ type Change struct {
 type Reply struct {
 	Result storage.Result
 	Shard  *storage.ShardKey // the counter shard that the write changed
-	own    *storage.ShardKey // the counter shard that counts the reaction, changed or not; nil if the reaction has no row or is counted in the background
 	Err    error
+
+	// own is the counter shard that counts the user's reaction, even if the write changed nothing.
+	// It is nil if the reaction has no row, or if a background job counts the reaction.
+	own *storage.ShardKey
 }
 
 // Plan holds everything that a transaction will write, and the reply to each write of its batch.
@@ -91,10 +94,13 @@ type Plan struct {
 // the commit. The transaction omitted the write.
 var ErrAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
 
+// counterSlotFunc chooses the counter shard for a new reaction to a video. The reaction's row is in the given slot.
+type counterSlotFunc func(storage.VideoID, storage.Slot) storage.Slot
+
 // fold computes, without I/O, the rows to write and the replies for a batch, taking its writes in order of arrival.
 // Its only side effect is to apply the writes to the rows in snap. counterSlot chooses the counter shard for a
 // reaction that has no row. fold calls stillWaiting once for each write, and skips the write if the result is false.
-func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) *Plan {
+func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counterSlot counterSlotFunc) *Plan {
 	p := &Plan{
 		heads:   map[storage.Slot]int64{},
 		next:    map[storage.Slot]int64{},
@@ -104,50 +110,63 @@ func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counte
 		Replies: make([]Reply, len(sets)),
 		Changes: make([]Change, 0, len(sets)),
 	}
+
 	for i, set := range sets {
-		if stillWaiting(i) {
-			p.Replies[i] = p.apply(set, snap, counterSlot)
-			p.Replies[i].findOwnShard(set, snap)
-		} else {
+		included := stillWaiting(i)
+		if !included {
 			p.Replies[i] = Reply{Err: ErrAbandoned}
+			continue
 		}
+
+		reply := p.apply(set, snap, counterSlot)
+		reply.own = ownShard(set, reply, snap)
+		p.Replies[i] = reply
 	}
+
 	return p
 }
 
-func (v *Reply) findOwnShard(set storage.Set, snap snapshot) {
-	if snap.async[set.Slot] {
-		return
+// ownShard returns the counter shard that counts the user's reaction after a write. See Reply.own.
+func ownShard(set storage.Set, reply Reply, snap snapshot) *storage.ShardKey {
+	if snap.async[set.Slot] || reply.Err != nil {
+		return nil
 	}
-	if v.own = v.Shard; v.own != nil || v.Err != nil {
-		return
+	if reply.Shard != nil {
+		return reply.Shard
 	}
-	if r := snap.rows[keyOf(set)]; r != nil && r.Version > 0 {
-		v.own = &storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
+
+	r := snap.rows[keyOf(set)]
+	if r == nil || r.Version == 0 {
+		return nil
 	}
+	return &storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
 }
 
 // apply adds one write to the plan. It checks in the order of the API contract: idempotency
 // key, video state, expected version. Each check sees the earlier writes of the batch.
-func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) Reply {
+func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc) Reply {
 	if set.IdempotencyKey != "" {
 		if found, ok := p.record(set, snap); ok {
 			return replay(set, found)
 		}
 	}
-	switch state, ok := snap.videos[set.Video]; {
-	case set.DeletedGeneration != 0:
+
+	state, hasState := snap.videos[set.Video]
+	switch {
+	case set.DeletedGeneration != 0: // the clean-up of a deleted video must stop if the video was restored
 		if guard.Cleanup && (state != storage.VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
 			return Reply{Err: storage.ErrRestored}
 		}
-	case ok && !allowedIn(state, set):
+	case hasState && !allowedIn(state, set):
 		return Reply{Err: &storage.VideoStateError{State: state}}
 	}
+
 	r := snap.rows[keyOf(set)]
 	if r == nil {
 		r = &row{}
 		snap.rows[keyOf(set)] = r
 	}
+
 	if !r.meets(set.ExpectedVersion) {
 		return Reply{Err: &storage.VersionMismatchError{Current: r.State}}
 	}
@@ -157,10 +176,13 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	if set.DryRun {
 		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: set.Desired, Changed: r.Reaction != set.Desired}}
 	}
-	// Store an imported time even if the reaction is unchanged, so that the order of imported lines does not
-	// matter. A line without a time has the Unix time 0.
-	if imported := set.ImportedTime; imported.Unix() > 0 && r.Reaction != storage.None && !imported.Equal(r.updatedAt) {
-		r.updatedAt, p.rows[keyOf(set)] = imported, r
+
+	// Store an imported time even if the reaction is unchanged, so that the order of the records in the
+	// import file does not matter. A record without a time has the Unix time 0.
+	imported := set.ImportedTime
+	if imported.Unix() > 0 && r.Reaction != storage.None && !imported.Equal(r.updatedAt) {
+		r.updatedAt = imported
+		p.rows[keyOf(set)] = r
 	}
 
 	used, err := checkLimits(set, r.Reaction)
@@ -168,12 +190,12 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 		return Reply{Err: err}
 	}
 
-	v := p.applyTransition(set, r, snap, counterSlot)
+	reply := p.applyTransition(set, r, snap, counterSlot)
 	if used.Key {
-		p.records[recordKeyOf(set)] = idempotencyRecord{hash: requestHash(set), result: v.Result}
+		p.records[recordKeyOf(set)] = idempotencyRecord{hash: requestHash(set), result: reply.Result}
 	}
-	v.Result.Used = used
-	return v
+	reply.Result.Used = used
+	return reply
 }
 
 // allowedIn reports whether a video in the given state accepts the write.
@@ -190,7 +212,7 @@ func allowedIn(state storage.VideoState, set storage.Set) bool {
 	}
 }
 
-// winsAgainst reports whether the write is an imported reaction, and the row is too new for it to replace.
+// winsAgainst reports whether the write is an imported reaction that must not replace the row, because the row is too new.
 func (r *row) winsAgainst(set storage.Set) bool {
 	if set.ImportedTime.IsZero() || r.Version == 0 {
 		return false
@@ -198,7 +220,8 @@ func (r *row) winsAgainst(set storage.Set) bool {
 	return r.updatedAt.IsZero() || !r.updatedAt.Before(cmp.Or(set.ReplaceBefore, set.ImportedTime))
 }
 
-// checkLimits returns the parts that a write will store, or a *storage.LimitError if set.OverLimit forbids one of them.
+// checkLimits reports whether a write will store a reaction and an idempotency key, which count against the client's limits.
+// It returns a *storage.LimitError if the client has exhausted a limit that the write needs.
 func checkLimits(set storage.Set, current storage.Reaction) (storage.Usage, error) {
 	used := storage.Usage{Reaction: set.Desired != current, Key: set.IdempotencyKey != ""}
 
@@ -214,6 +237,7 @@ func checkLimits(set storage.Set, current storage.Reaction) (storage.Usage, erro
 	}
 }
 
+// record finds the idempotency record of a write, among the batch's earlier writes or the stored records.
 func (p *Plan) record(set storage.Set, snap snapshot) (idempotencyRecord, bool) {
 	if found, ok := p.records[recordKeyOf(set)]; ok {
 		return found, true
@@ -243,46 +267,62 @@ func (r *row) meets(expected *int64) bool {
 }
 
 // applyTransition moves the row to the desired reaction and records the change.
-func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) Reply {
+func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSlot counterSlotFunc) Reply {
 	previous := r.Reaction
 	delta := storage.Transition(previous, set.Desired)
 	result := storage.Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != storage.Tally{}}
 	if !result.Changed {
 		return Reply{Result: result}
 	}
-	offset := p.nextOffset(set.Slot, snap)
+
 	// An existing reaction stays in the counter shard that first counted it. Otherwise a cache that merges
 	// counter shards read at different times could count one user twice.
 	if r.Version == 0 || !guard.CounterSlot {
 		r.counterSlot = counterSlot(set.Video, set.Slot)
 	}
+
 	if r.Version == 0 {
 		r.Version = snap.firstVersion(set.Slot)
 	} else {
 		r.Version++
 	}
-	r.Reaction, r.updatedAt = set.Desired, set.ImportedTime
-	if set.Desired == storage.None {
-		r.updatedAt = time.Time{} // retention would miss a tombstone with an old time, or delete it too early
-	}
 	result.Version = r.Version
-	shard := storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
+
+	r.Reaction = set.Desired
+	r.updatedAt = set.ImportedTime
+	if set.Desired == storage.None {
+		// The row of an undone reaction gets the current time. The retention job deletes such rows in the order
+		// of their times, so it would miss a row with an old time, or delete the row too early.
+		r.updatedAt = time.Time{}
+	}
 	p.rows[keyOf(set)] = r
+
+	shard := storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
 	if !snap.async[set.Slot] {
 		p.deltas[shard] = p.deltas[shard].Plus(delta)
 	}
+
+	offset := p.nextOffset(set.Slot, snap)
 	p.Changes = append(p.Changes, Change{
-		key: keyOf(set), offset: offset, previous: previous, next: set.Desired, cause: set.Cause,
-		version: r.Version, counterSlot: r.counterSlot,
+		key:         keyOf(set),
+		offset:      offset,
+		previous:    previous,
+		next:        set.Desired,
+		cause:       set.Cause,
+		version:     r.Version,
+		counterSlot: r.counterSlot,
 	})
+
 	return Reply{Result: result, Shard: &shard}
 }
 
 // nextOffset reserves and returns the next offset in a slot's change log.
 func (p *Plan) nextOffset(slot storage.Slot, snap snapshot) int64 {
 	if _, ok := p.next[slot]; !ok {
-		p.heads[slot], p.next[slot] = snap.heads[slot], snap.heads[slot]
+		p.heads[slot] = snap.heads[slot]
+		p.next[slot] = snap.heads[slot]
 	}
+
 	offset := p.next[slot]
 	p.next[slot]++
 	return offset
@@ -298,6 +338,7 @@ func (p *Plan) shards() (subtract, add []storage.ShardKey) {
 			add = append(add, shard)
 		}
 	}
+
 	slices.SortFunc(subtract, compareShards)
 	slices.SortFunc(add, compareShards)
 	return subtract, add
@@ -315,6 +356,7 @@ func requestHash(s storage.Set) []byte {
 		text = append(text, 1)
 		text = binary.BigEndian.AppendUint64(text, uint64(*s.ExpectedVersion)) //nolint:gosec // same bits
 	}
+
 	sum := sha256.Sum256(text)
 	return sum[:]
 }

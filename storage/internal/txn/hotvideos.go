@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// A video becomes hot when, on average, hotThreshold of its writes hold locks at once. It
-	// becomes cold again below coldThreshold. The gap between the two prevents flapping.
+	// A hot video's count is spread over many counter shards. A video becomes hot when, on average, hotThreshold of its
+	// writes hold locks at once. It becomes cold again below coldThreshold. The gap between the thresholds prevents flapping.
 	hotThreshold  = 0.5
 	coldThreshold = 0.1
 
@@ -58,6 +58,7 @@ func newHotDetector(lockHoldFactor int64) *hotDetector {
 func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storage.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if w := h.videos[video]; w != nil && w.hot {
 		return own
 	}
@@ -69,15 +70,18 @@ func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storag
 func (h *hotDetector) observe(changes []Change, latency time.Duration, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	held := time.Duration(h.lockHoldFactor * int64(latency))
 	if h.hold == 0 {
 		h.hold = held
 	}
 	h.hold += (held - h.hold) / 16
+
 	for _, c := range changes {
 		h.addWriteLocked(c.video, now)
 		h.slots[c.slot].add(now)
 	}
+
 	for _, c := range changes {
 		if w := h.videos[c.video]; w != nil {
 			w.updateHot(h.hold, h.threshold)
@@ -88,12 +92,17 @@ func (h *hotDetector) observe(changes []Change, latency time.Duration, now time.
 func (h *hotDetector) addWriteLocked(video storage.VideoID, now time.Time) {
 	w := h.videos[video]
 	if w == nil {
-		if len(h.videos) >= maxTrackedVideos && !h.evictLocked(now) {
+		if len(h.videos) >= maxTrackedVideos {
+			h.evictLocked(now)
+		}
+		if len(h.videos) >= maxTrackedVideos {
 			return
 		}
+
 		w = &writeRate{at: now}
 		h.videos[video] = w
 	}
+
 	w.add(now)
 }
 
@@ -103,19 +112,19 @@ func (w *writeRate) add(now time.Time) {
 	w.perSecond += 1 / rateWindow.Seconds()
 }
 
-// evictLocked stops tracking videos with low write rates, at most once per rateWindow. It reports
-// whether there is room to track another video.
-func (h *hotDetector) evictLocked(now time.Time) bool {
+// evictLocked stops tracking videos with low write rates, at most once per rateWindow.
+func (h *hotDetector) evictLocked(now time.Time) {
 	if now.Sub(h.lastEviction) < rateWindow {
-		return false
+		return
 	}
 	h.lastEviction = now
+
 	for video, w := range h.videos {
-		if w.decay(now); w.perSecond*h.hold.Seconds() < coldThreshold {
+		w.decay(now)
+		if w.perSecond*h.hold.Seconds() < coldThreshold {
 			delete(h.videos, video)
 		}
 	}
-	return len(h.videos) < maxTrackedVideos
 }
 
 func (w *writeRate) decay(now time.Time) {
@@ -139,8 +148,10 @@ func (w *writeRate) updateHot(hold time.Duration, threshold float64) {
 func (h *hotDetector) hottest(now time.Time) (hot int, most float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, w := range h.videos {
-		if w.decay(now); w.hot && w.perSecond*h.hold.Seconds() >= coldThreshold {
+		w.decay(now)
+		if w.hot && w.perSecond*h.hold.Seconds() >= coldThreshold {
 			hot++
 		}
 		most = max(most, w.perSecond)
@@ -152,45 +163,54 @@ func (h *hotDetector) hottest(now time.Time) (hot int, most float64) {
 // written slots. It returns 0 if no slot was written recently.
 func (h *hotDetector) skew(now time.Time) float64 {
 	const minActiveRate = 0.01 // writes per second; equals a single write 5 s ago
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var most, sum, n float64
+
+	var most, sum, active float64
 	for i := range h.slots {
 		w := &h.slots[i]
-		if w.decay(now); w.perSecond >= minActiveRate {
-			most, sum, n = max(most, w.perSecond), sum+w.perSecond, n+1
+		w.decay(now)
+		if w.perSecond >= minActiveRate {
+			most = max(most, w.perSecond)
+			sum += w.perSecond
+			active++
 		}
 	}
-	if n == 0 {
+
+	if active == 0 {
 		return 0
 	}
-	return most / (sum / n)
+	return most / (sum / active)
 }
 
 // KeepCold makes every video count as rarely written, so that in tests several slots share a
 // counter shard. Call it before Run.
-func (a *Runner) KeepCold() { a.detector.threshold = math.Inf(1) }
+func (r *Runner) KeepCold() { r.detector.threshold = math.Inf(1) }
 
 // registerHotMetrics registers the metrics of heavily written videos and slots. They have no
 // label for the video, because there are too many videos.
 func registerHotMetrics(registerer prometheus.Registerer, h *hotDetector) {
-	f := promauto.With(registerer)
-	f.NewGaugeFunc(prometheus.GaugeOpts{
+	factory := promauto.With(registerer)
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_hot_videos",
 		Help: "Videos whose commits overlap at this node. Each is counted in up to 256 shards, which makes its count reads slower.",
 	}, func() float64 {
 		hot, _ := h.hottest(time.Now())
 		return float64(hot)
 	})
-	f.NewGaugeFunc(prometheus.GaugeOpts{
+
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_hottest_video_changes_per_second",
 		Help: "Changes of this node's busiest video in the last second.",
 	}, func() float64 {
 		_, most := h.hottest(time.Now())
 		return most
 	})
-	f.NewGaugeFunc(prometheus.GaugeOpts{
+
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_slot_skew_ratio",
-		Help: "Changes of this node's busiest slot in the last second, divided by the mean of its slots. A value well above 3 under load means that a few users write again and again.",
+		Help: "Changes of this node's busiest slot in the last second, divided by the mean of its slots. " +
+			"A value well above 3 under load means that a few users write again and again.",
 	}, func() float64 { return h.skew(time.Now()) })
 }

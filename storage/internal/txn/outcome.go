@@ -16,43 +16,51 @@ import (
 // have changed a reaction. LookUp first takes one of the transaction's slot locks, which guarantees
 // that the transaction has ended. It then checks whether the slot's change log holds the transaction's
 // first entry.
-func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
+func (r *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	att.shards = nil // the values of an interrupted round trip may be incomplete
-	ctx, cancel := context.WithTimeoutCause(ctx, a.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
+
+	ctx, cancel := context.WithTimeoutCause(ctx, r.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
-	conn, err := a.db.Acquire(ctx, a.db.Writes)
+
+	conn, err := r.db.Acquire(ctx, r.db.Writes)
 	if err != nil {
 		return false, err
 	}
-	defer a.db.Release(ctx, conn)
+	defer r.db.Release(ctx, conn)
 
 	first := att.Plan.Changes[0]
-	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
-	var next int64
-	var writer uuid.UUID
-	var locked, found int
+	slots := []int64{int64(first.slot)}
+	offsets := []int64{first.offset}
+	texts, placement := r.db.SQL.ForSlots(slots...)
+
+	var (
+		locked, found int       // the numbers of locked slots and of log entries at the offset
+		nextOffset    int64     // the end of the slot's change log
+		writer        uuid.UUID // the attempt that wrote the log entry
+	)
 	batch := &pgx.Batch{}
-	batch.Queue(a.db.SQL.Traits.Begin)
-	texts, placement := a.db.SQL.ForSlots(slots...)
+	batch.Queue(r.db.SQL.Traits.Begin)
 	if guard.LookUpUnderLock {
-		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil, nil))
+		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &nextOffset, nil, nil))
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}
 	batch.Queue(texts["read_attempts"], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))
-	a.db.Primary.Queue(batch, &att.identity)
+	r.db.Primary.Queue(batch, &att.identity)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
-	a.db.SQL.Traits.QueueClock(batch, &att.committedAt)
+	r.db.SQL.Traits.QueueClock(batch, &att.committedAt)
+
 	err = sqldb.Send(ctx, conn, batch)
 	if err == nil && guard.LookUpUnderLock && locked == 0 {
 		err = storage.ErrStaleMap
 	}
 	if sqldb.IsStalePlacement(err) {
-		a.db.SQL.Invalidate(placement) // rows have moved between regions, so the next look-up must not filter by region
+		r.db.SQL.Invalidate(placement) // rows have moved between regions, so the next look-up must not filter by region
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)
 	}
-	if found == 0 && next > first.offset {
+
+	if found == 0 && nextOffset > first.offset {
 		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.ID)
 	}
 	return writer == att.ID, nil

@@ -24,56 +24,63 @@ type lookupKeys struct {
 }
 
 func newLookupKeys(sets []storage.Set) lookupKeys {
-	q := lookupKeys{keys: make([]key, 0, len(sets))}
+	lookup := lookupKeys{keys: make([]key, 0, len(sets))}
 	slots := map[storage.Slot]int64{}
 	videos := make(map[storage.VideoID]bool, len(sets))
 	keys := make(map[key]bool, len(sets))
 	records := map[recordKey]bool{}
+
 	for _, set := range sets {
 		slots[set.Slot] = 0
 		if !videos[set.Video] {
 			videos[set.Video] = true
-			q.videos = append(q.videos, string(set.Video))
+			lookup.videos = append(lookup.videos, string(set.Video))
 		}
 		if k := keyOf(set); !keys[k] {
 			keys[k] = true
-			q.keys = append(q.keys, k)
+			lookup.keys = append(lookup.keys, k)
 		}
 		if k := recordKeyOf(set); k.name != "" && !records[k] {
 			records[k] = true
-			q.records = append(q.records, k)
+			lookup.records = append(lookup.records, k)
 		}
 	}
-	q.slots = sortedSlots(slots)
-	return q
+
+	lookup.slots = sortedSlots(slots)
+	return lookup
 }
 
 func (k key) slotID() int64   { return int64(k.slot) }
 func (k key) videoID() string { return string(k.video) }
 func (k key) userID() string  { return string(k.user) }
 
-// keyArgs returns the slot, video and user columns of keys, followed by more.
+// keyArgs returns the arguments of a statement: arrays of the keys' slots, videos and users, and then the arguments in more.
 func keyArgs(keys []key, more ...any) []any {
 	return append([]any{sqldb.Column(keys, key.slotID), sqldb.Column(keys, key.videoID), sqldb.Column(keys, key.userID)}, more...)
 }
 
-// recordArgs returns the slot, user, video and name columns of keys, followed by more.
+// recordArgs returns the arguments of a statement: arrays of the keys' slots, users, videos and names, and then the arguments in more.
 func recordArgs(keys []recordKey, more ...any) []any {
-	names := sqldb.Column(keys, func(k recordKey) string { return k.name })
-	return append([]any{sqldb.Column(keys, recordKey.slotID), sqldb.Column(keys, recordKey.userID), sqldb.Column(keys, recordKey.videoID), names}, more...)
+	return append([]any{
+		sqldb.Column(keys, recordKey.slotID),
+		sqldb.Column(keys, recordKey.userID),
+		sqldb.Column(keys, recordKey.videoID),
+		sqldb.Column(keys, func(k recordKey) string { return k.name }),
+	}, more...)
 }
 
 // queueRows queues the statements that write each changed reaction row once, in its final state. done is
 // called for each statement that succeeds, so that the caller can tell whether an error came before COMMIT.
 func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done func()) {
-	var fresh, known []key
+	var inserts, updates []key
 	for k, r := range att.Plan.rows {
 		if r.versionRead == 0 {
-			fresh = append(fresh, k)
+			inserts = append(inserts, k)
 		} else {
-			known = append(known, k)
+			updates = append(updates, k)
 		}
 	}
+
 	queue := func(name sqldb.Statement, keys []key, conditions ...any) {
 		rows := sqldb.Column(keys, func(k key) *row { return att.Plan.rows[k] })
 		args := keyArgs(keys,
@@ -81,15 +88,18 @@ func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done fun
 			sqldb.Column(rows, func(r *row) int64 { return r.Version }),
 			sqldb.Column(rows, func(r *row) int64 { return int64(r.counterSlot) }))
 		times := sqldb.Column(rows, func(r *row) pgtype.Timestamptz {
-			return pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()}
-		}) // NULL: the time of this transaction
-		batch.Queue(fenced(texts, name), slices.Concat(args, conditions, []any{times})...).Exec(counted(done))
+			return pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()} // the SQL replaces NULL by now()
+		})
+
+		batch.Queue(fenced(texts, name), slices.Concat(args, conditions, []any{times})...).Exec(onSuccess(done))
 	}
-	if len(fresh) > 0 {
-		queue("insert_reactions", fresh)
+
+	if len(inserts) > 0 {
+		queue("insert_reactions", inserts)
 	}
-	if len(known) > 0 {
-		queue("update_reactions", known, sqldb.Column(known, func(k key) int64 { return att.Plan.rows[k].versionRead }), int64(len(known)))
+	if len(updates) > 0 {
+		versionsRead := sqldb.Column(updates, func(k key) int64 { return att.Plan.rows[k].versionRead })
+		queue("update_reactions", updates, versionsRead, int64(len(updates)))
 	}
 }
 
@@ -100,17 +110,24 @@ func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done 
 	if len(changes) == 0 {
 		return
 	}
-	offsets := sqldb.Column(changes, func(c Change) int64 { return c.offset })
-	batch.Queue(fenced(texts, "insert_changes"), sqldb.Column(changes, Change.slotID), offsets, sqldb.Column(changes, Change.videoID), sqldb.Column(changes, Change.userID),
+
+	batch.Queue(fenced(texts, "insert_changes"),
+		sqldb.Column(changes, Change.slotID),
+		sqldb.Column(changes, func(c Change) int64 { return c.offset }),
+		sqldb.Column(changes, Change.videoID),
+		sqldb.Column(changes, Change.userID),
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.previous) }),
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.next) }),
 		sqldb.Column(changes, func(c Change) int64 { return c.version }),
 		sqldb.Column(changes, func(c Change) int64 { return int64(c.counterSlot) }),
-		att.ID, sqldb.Column(changes, func(c Change) int16 { return int16(c.cause) })).Exec(counted(done))
+		att.ID,
+		sqldb.Column(changes, func(c Change) int16 { return int16(c.cause) }),
+	).Exec(onSuccess(done))
+
 	heads := sortedSlots(att.Plan.heads)
 	read := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.heads[storage.Slot(slot)] })
 	moved := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.next[storage.Slot(slot)] })
-	batch.Queue(fenced(texts, "advance_heads"), heads, read, moved).Exec(counted(done))
+	batch.Queue(fenced(texts, "advance_heads"), heads, read, moved).Exec(onSuccess(done))
 }
 
 // shardArgs returns the video and slot columns of keys.
@@ -133,12 +150,14 @@ func (p *Plan) deltaArgs(keys []storage.ShardKey) []any {
 func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	subtract, add := att.Plan.shards()
 	if guard.ShardOrder && len(subtract)+len(add) > 1 {
-		batch.Queue(texts["lock_counter_shards"], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
+		batch.Queue(texts["lock_counter_shards"], shardArgs(slices.Concat(subtract, add))...).Exec(onSuccess(done))
 	}
+
 	if n := len(subtract); n > 0 {
 		batch.Queue(texts["subtract_counter_shards"], append(att.Plan.deltaArgs(subtract), int64(n))...).
 			Query(att.collectShards(done, new(int64)))
 	}
+
 	if len(add) > 0 {
 		batch.Queue(texts["add_counter_shards"], att.Plan.deltaArgs(add)...).
 			Query(att.collectShards(done))
@@ -150,14 +169,15 @@ func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done f
 // transaction.
 func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statements) {
 	var unchanged []storage.ShardKey
-	for _, v := range att.Plan.Replies {
-		if v.own == nil || v.Shard != nil {
+	for _, reply := range att.Plan.Replies {
+		if reply.own == nil || reply.Shard != nil {
 			continue
 		}
-		if _, written := att.Plan.deltas[*v.own]; !written {
-			unchanged = append(unchanged, *v.own)
+		if _, written := att.Plan.deltas[*reply.own]; !written {
+			unchanged = append(unchanged, *reply.own)
 		}
 	}
+
 	if len(unchanged) > 0 {
 		batch.Queue(texts["read_own_counter_shards"], shardArgs(unchanged)...).Query(att.collectShards(func() {}))
 	}
@@ -179,7 +199,7 @@ type replyColumns struct {
 	from, to   []int64 // the range of the log that may hold uncounted changes of the key
 	withCounts []bool  // true for the first key of each video
 	results    []*storage.Result
-	reactions  []storage.Reaction // after the transaction
+	reactions  []storage.Reaction // each key's reaction after the transaction
 }
 
 func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) {
@@ -188,15 +208,20 @@ func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) 
 		if !snap.async[set.Slot] || p.Replies[i].Err != nil {
 			continue
 		}
+
 		r := cmp.Or(snap.rows[keyOf(set)], &row{})
 		var from int64
-		if r.versionRead == 0 { // the row is new
+		if r.versionRead == 0 { // the row is new, so the search starts at this transaction's changes
 			from = snap.heads[set.Slot]
 		}
+
 		c.keys = append(c.keys, keyOf(set))
-		c.from, c.to = append(c.from, from), append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
-		c.withCounts, seen[set.Video] = append(c.withCounts, !seen[set.Video]), true
-		c.results, c.reactions = append(c.results, &p.Replies[i].Result), append(c.reactions, r.Reaction)
+		c.from = append(c.from, from)
+		c.to = append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
+		c.withCounts = append(c.withCounts, !seen[set.Video])
+		c.results = append(c.results, &p.Replies[i].Result)
+		c.reactions = append(c.reactions, r.Reaction)
+		seen[set.Video] = true
 	}
 	return c
 }
@@ -208,11 +233,16 @@ func (c replyColumns) queue(batch *pgx.Batch, texts sqldb.Statements, clockOffse
 	if n == 0 {
 		return
 	}
+
 	var asOf time.Time
 	var sum storage.Tally
 	var counted *storage.Reaction
-	i, stored := 0, map[storage.VideoID]storage.Tally{}
-	batch.Queue(texts["read_reply_counts"], keyArgs(c.keys, c.from, c.to, c.withCounts, MaxReplySearch/n)...).Query(sqldb.ForEach([]any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() {
+	columns := []any{&asOf, &sum.Likes, &sum.Dislikes, &counted}
+	args := keyArgs(c.keys, c.from, c.to, c.withCounts, MaxReplySearch/n)
+
+	stored := map[storage.VideoID]storage.Tally{}
+	i := 0 // the query returns one row for each key, in order
+	batch.Queue(texts["read_reply_counts"], args...).Query(sqldb.ForEach(columns, func() {
 		if c.withCounts[i] {
 			stored[c.keys[i].video] = sum
 		}
@@ -228,34 +258,40 @@ func (att *Attempt) collectShards(done func(), extra ...any) func(pgx.Rows) erro
 		var video storage.VideoID
 		var shard storage.CounterShard
 		columns := append([]any{&video, &shard.Slot, &shard.Likes, &shard.Dislikes, &shard.Rev}, extra...)
+
 		_, err := pgx.ForEachRow(rows, columns, func() error {
 			att.shards[storage.ShardKey{Video: video, Slot: shard.Slot}] = shard
 			return nil
 		})
-		if err == nil {
-			done()
+		if err != nil {
+			return err
 		}
-		return err
+
+		done()
+		return nil
 	}
 }
 
 // queueRecords stores the results of the writes that have an idempotency key.
-func (a *Runner) queueRecords(batch *pgx.Batch, texts sqldb.Statements, att *Attempt, done func()) {
+func (r *Runner) queueRecords(batch *pgx.Batch, texts sqldb.Statements, att *Attempt, done func()) {
 	if len(att.Plan.records) == 0 {
 		return
 	}
+
 	keys := slices.AppendSeq(make([]recordKey, 0, len(att.Plan.records)), maps.Keys(att.Plan.records))
 	records := sqldb.Column(keys, func(k recordKey) idempotencyRecord { return att.Plan.records[k] })
+
 	batch.Queue(texts["insert_idempotency"], recordArgs(keys,
-		sqldb.Column(records, func(r idempotencyRecord) []byte { return r.hash }),
-		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Previous) }),
-		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Reaction) }),
-		sqldb.Column(records, func(r idempotencyRecord) int64 { return r.result.Version }),
-		sqldb.Column(records, func(r idempotencyRecord) bool { return r.result.Changed }),
-		a.keyLifetime.Seconds())...).Exec(counted(done))
+		sqldb.Column(records, func(record idempotencyRecord) []byte { return record.hash }),
+		sqldb.Column(records, func(record idempotencyRecord) int16 { return int16(record.result.Previous) }),
+		sqldb.Column(records, func(record idempotencyRecord) int16 { return int16(record.result.Reaction) }),
+		sqldb.Column(records, func(record idempotencyRecord) int64 { return record.result.Version }),
+		sqldb.Column(records, func(record idempotencyRecord) bool { return record.result.Changed }),
+		r.keyLifetime.Seconds())...).Exec(onSuccess(done))
 }
 
-func counted(done func()) func(pgconn.CommandTag) error {
+// onSuccess adapts done to the callback that pgx calls after a statement has succeeded.
+func onSuccess(done func()) func(pgconn.CommandTag) error {
 	return func(pgconn.CommandTag) error {
 		done()
 		return nil
