@@ -20,14 +20,13 @@ const (
 	Cancel           = true // a statement that may wait for standbys is not cancelled
 	QueueTime        = true // a write that would queue too long is rejected immediately
 	ImportTime       = true // an import does not overwrite a newer reaction
-	ImportStart      = true // a continued import overwrites only reactions from before its first start
-	NewestLine       = true // an import writes only the newest line of a reaction, if the stored time cannot decide
+	ImportStart      = true // a resumed import overwrites only reactions that are older than the import's first run
+	NewestLine       = true // if an import file has several records of one reaction, only the newest record is written
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability
 	RecountLog       = true // a recount over several snapshots includes the writes between them
 	RepairSource     = true // no count is repaired while the database is being restored
-	ReadAfterArrival = true // a caller shares only a read statement that starts after the caller has arrived
 	RepairNumber     = true // numbered repair records keep a correction from being applied twice
 	CursorAttempt    = true // the change stream compares attempt ids, to notice a restore after new writes have reused the lost offsets
 )

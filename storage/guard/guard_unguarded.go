@@ -36,7 +36,6 @@ var (
 	LocalSettings    = InForce("local-settings")
 	RecountLog       = InForce("recount-log")
 	RepairSource     = InForce("repair-source")
-	ReadAfterArrival = InForce("read-after-arrival")
 	RepairNumber     = InForce("repair-number")
 	CursorAttempt    = InForce("cursor-attempt")
 )

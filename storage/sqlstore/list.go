@@ -14,7 +14,7 @@ import (
 const (
 	// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
 	slotsPerStatement = 16
-	// maxRowsPerStatement limits a query that skips a long run of tombstones.
+	// maxRowsPerStatement limits the page size, which doubles while a list skips the rows of undone reactions.
 	maxRowsPerStatement = 10_000
 )
 
@@ -44,19 +44,27 @@ func (s *Store) ListByUser(ctx context.Context, user storage.UserID, after ListE
 // entry; only its Slot and User matter.
 func (s *Store) ListByVideo(ctx context.Context, video storage.VideoID, after ListEntry, limit int) (page []ListEntry, err error) {
 	size := limit
-	for slots := storage.AllSlots()[after.Slot:]; len(slots) > 0 && len(page) < limit; {
+	slots := storage.AllSlots()[after.Slot:]
+
+	for len(slots) > 0 && len(page) < limit {
 		next := min(len(slots), slotsPerStatement)
 		rows, err := s.readList(ctx, "lists_by_video", video, slots[0], after.User, slots[1:next], size)
 		if err != nil {
 			return nil, err
 		}
-		if after.User = ""; len(rows) == size { // these slots may have more rows
-			after, size = rows[size-1], min(2*size, maxRowsPerStatement)
-			next = int(after.Slot - slots[0])
+
+		if len(rows) == size { // these slots may have more rows, so continue after the last row
+			after = rows[size-1]
+			slots = slots[after.Slot-slots[0]:]
+			size = min(2*size, maxRowsPerStatement)
+		} else {
+			after.User = ""
+			slots = slots[next:]
 		}
-		slots = slots[next:]
+
 		page = append(page, slices.DeleteFunc(rows, func(e ListEntry) bool { return e.Reaction == storage.None })...)
 	}
+
 	return page[:min(len(page), limit)], nil
 }
 
@@ -74,6 +82,7 @@ func WalkPages[Row any](nextPage func(after Row) ([]Row, error), visit func(Row)
 		if err != nil || len(page) == 0 {
 			return err
 		}
+
 		for _, last = range page {
 			if err := visit(last); err != nil {
 				return err

@@ -14,6 +14,7 @@ import (
 func (s *Store) Prewarm(ctx context.Context) error {
 	// No real reaction has empty ids, so the warm-up calls touch no user's data.
 	const noUser, noVideo = storage.UserID(""), storage.VideoID("")
+
 	group, ctx := errgroup.WithContext(ctx)
 	for worker := range s.workers { // the transactions overlap, so each opens its own connection
 		group.Go(func() error {
@@ -21,15 +22,18 @@ func (s *Store) Prewarm(ctx context.Context) error {
 			return err
 		})
 	}
+
 	for range s.sharedReads {
 		group.Go(func() error {
 			_, err := s.queryReactions(ctx, reactionKeys{})
 			return s.ReadError(err)
 		})
 	}
+
 	group.Go(func() error {
 		_, err := s.CountShards(ctx, storage.Primary, noVideo)
 		return err
 	})
+
 	return group.Wait()
 }

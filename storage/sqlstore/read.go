@@ -21,6 +21,7 @@ func (s *Store) Get(ctx context.Context, slot storage.Slot, video storage.VideoI
 	if err != nil {
 		return storage.State{}, err
 	}
+
 	if reactions[0].Video == storage.VideoDeleted {
 		return storage.State{}, &storage.VideoDeletedError{}
 	}
@@ -32,6 +33,7 @@ func (s *Store) Get(ctx context.Context, slot storage.Slot, video storage.VideoI
 func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
 	ctx, cancel := s.ReadContext(ctx)
 	defer cancel()
+
 	rows, err := s.queueFor(keys).read(ctx, user, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
@@ -42,28 +44,40 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 // maxCommitDelay bounds the time from a reaction's updated_at to the commit of its transaction.
 const maxCommitDelay = 10 * time.Second
 
-// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the as-of of the
+// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the AsOf of the
 // video's cached counts, or the zero time if the caller needs no counts. If the cached counts may be older than the
 // user's reaction, GetWithCounts reads that video's counts in a second round trip, from source if possible.
-func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source) ([]storage.Own, error) {
+func (s *Store) GetWithCounts(
+	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
+) ([]storage.Own, error) {
 	ctx, cancel := s.ReadContext(ctx)
 	defer cancel()
+
 	rows, err := s.queueFor(keys).read(ctx, user, keys)
+	if err != nil {
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
+	}
+
 	own := make([]storage.Own, len(rows))
-	var recent []int
+	var recent []int // indexes of the reactions that the cached counts may lack
 	for i, row := range rows {
-		if own[i].State = row.State; !asOf[i].IsZero() && row.updatedAt.Add(maxCommitDelay).After(asOf[i]) {
+		own[i].State = row.State
+		if !asOf[i].IsZero() && row.updatedAt.Add(maxCommitDelay).After(asOf[i]) {
 			recent = append(recent, i)
 		}
 	}
-	if len(recent) > 0 {
-		rows, source, err = s.readCounts(ctx, source, user, sqldb.Column(recent, func(i int) storage.Key { return keys[i] }))
-		for j, row := range rows {
-			own[recent[j]] = withReaction(row, own[recent[j]].State, source)
-		}
+	if len(recent) == 0 {
+		return own, nil
 	}
+
+	recentKeys := sqldb.Column(recent, func(i int) storage.Key { return keys[i] })
+	snapshots, source, err := s.readCounts(ctx, source, user, recentKeys)
 	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
+		return nil, fmt.Errorf("read counts of %d videos: %w", len(recent), s.ReadError(err))
+	}
+
+	for j, i := range recent {
+		own[i] = withReaction(snapshots[j], own[i].State, source)
 	}
 	return own, nil
 }
@@ -71,15 +85,20 @@ func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []s
 // readCounts reads a user's reactions and the videos' counts in one snapshot, and returns the source that it used.
 // On CockroachDB, a strong read of a counter shard waits for the shard's writer, but a follower read does not.
 // On PostgreSQL no read waits for a writer, so readCounts uses the primary.
-func (s *Store) readCounts(ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key) ([]reactionRow, storage.Source, error) {
+func (s *Store) readCounts(
+	ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key,
+) ([]reactionRow, storage.Source, error) {
 	// Just after a restore, a follower's snapshot still holds the reactions that the restore removed.
-	if source == storage.Follower && s.SQL.Traits.FollowerReads && s.Heartbeat.MinAsOf.Allows(s.Clock().Now().Add(-snapshotLag)) {
+	snapshotTime := s.Clock().Now().Add(-snapshotLag)
+	if source == storage.Follower && s.SQL.Traits.FollowerReads && s.Heartbeat.MinAsOf.Allows(snapshotTime) {
 		ctx, cancel := context.WithTimeout(ctx, s.Timeouts.FollowerRead)
 		defer cancel()
+
 		if rows, err := s.followerCounts.read(ctx, user, keys); err == nil {
 			return rows, storage.Follower, nil
 		}
 	}
+
 	rows, err := s.primaryCounts.read(ctx, user, keys)
 	return rows, storage.Primary, err
 }
@@ -91,28 +110,31 @@ func withReaction(snapshot reactionRow, strong storage.State, source storage.Sou
 	if snapshot.Version > strong.Version { // the user reacted again between the two reads
 		own.State = snapshot.State
 	}
+
 	if counts := snapshot.counts; counts != nil {
 		own.Counts = txn.WithUncounted(counts.Tally, &snapshot.Reaction, own.Reaction, counts.AsOf)
 	}
 	return own
 }
 
-// queryReactions runs one statement of a queue in Store.queues.
+// queryReactions reads reactions and their videos' states from the primary. It returns one row for each key.
 func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 	return sqldb.RetryRead(ctx, s.Reads, func() ([]reactionRow, error) {
 		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
+
 		var row storage.VideoReaction
 		var updatedAt pgtype.Timestamptz
 		var position int
 		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
 			all[position-1] = reactionRow{VideoReaction: row, updatedAt: updatedAt.Time}
 		})
+
 		_, err := s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
 		return all, err
 	})
 }
 
-// queryPrimaryCounts runs one statement of Store.primaryCounts.
+// queryPrimaryCounts reads reactions and their videos' counts in one snapshot of the primary.
 func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 	return sqldb.RetryRead(ctx, s.Reads, func() (all []reactionRow, err error) {
 		scan := sqldb.AppendTo(&all, scanWithCounts(s.ClockOffset))
@@ -121,7 +143,7 @@ func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]re
 	})
 }
 
-// queryFollowerCounts runs one statement of Store.followerCounts.
+// queryFollowerCounts reads reactions and their videos' counts in one CockroachDB follower read.
 func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 	scan := scanWithCounts(s.ClockOffset + time.Microsecond) // now() was rounded to microseconds
 	return sqldb.Collect(ctx, s.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
@@ -138,8 +160,12 @@ func scanWithCounts(clockUncertainty time.Duration) pgx.RowToFunc[reactionRow] {
 		var stored storage.Counts
 		var counted *storage.Reaction
 		err = row.Scan(&r.Reaction, &r.Version, &stored.AsOf, &stored.Likes, &stored.Dislikes, &counted)
+		if err != nil {
+			return r, err
+		}
+
 		r.counts = txn.WithUncounted(stored.Tally, counted, r.Reaction, stored.AsOf.Add(-clockUncertainty))
-		return r, err
+		return r, nil
 	}
 }
 
@@ -164,9 +190,13 @@ const snapshotLag = 5 * time.Second
 // counter shard. The list is empty only at the end. On CockroachDB the first page waits for
 // snapshotLag, so that the pages include the videos of all earlier writes.
 func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	if after == "" && s.SQL.Traits.FollowerReads && !storage.Sleep(ctx, snapshotLag) {
-		return nil, fmt.Errorf("list videos: %w", ctx.Err())
+	if after == "" && s.SQL.Traits.FollowerReads {
+		storage.Sleep(ctx, snapshotLag)
+		if err := ctx.Err(); err != nil {
+			return nil, fmt.Errorf("list videos: %w", err)
+		}
 	}
+
 	return s.ListVideos(ctx, storage.AllSlots(), after, limit)
 }
 

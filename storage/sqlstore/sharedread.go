@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"likewise/storage"
-	"likewise/storage/guard"
 )
 
 const (
@@ -39,7 +38,7 @@ type reactionRow struct {
 // next statement. A caller never joins a running statement, whose snapshot may lack a write that the caller has seen.
 type readQueue struct {
 	query   func(context.Context, reactionKeys) ([]reactionRow, error)
-	turn    chan struct{} // a lock; the statement that started last holds it until it ends, or for q.interval()
+	turn    chan struct{} // a lock that delays the next statement until the newest one ends, or has run for q.interval()
 	running chan struct{} // a semaphore that limits the concurrent statements
 	latency atomic.Int64  // the duration of the last statement
 
@@ -71,55 +70,59 @@ func (q *readQueue) read(ctx context.Context, user storage.UserID, keys []storag
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	r, first := q.join(user, keys)
-	defer q.leave(r)
+
+	shared, first := q.join(user, keys)
+	defer q.leave(shared)
+
 	select {
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
-	case <-r.done:
+	case <-shared.done:
 	}
-	if r.err != nil {
-		return nil, r.err
+
+	if shared.err != nil {
+		return nil, shared.err
 	}
-	return r.rows[first : first+len(keys)], nil
+	return shared.rows[first : first+len(keys)], nil
 }
 
 // join adds a caller's keys to the next statement. It returns that statement, and the index of the caller's first key.
-func (q *readQueue) join(user storage.UserID, keys []storage.Key) (r *sharedRead, first int) {
+func (q *readQueue) join(user storage.UserID, keys []storage.Key) (shared *sharedRead, first int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	r = q.newest
-	if !guard.ReadAfterArrival && r != nil && r.callers > 0 && len(keys) == 1 && r.keys.users[0] == string(user) && r.keys.videos[0] == string(keys[0].Video) {
-		r.callers++ // the negative control joins a statement that may be running
-		return r, 0
-	}
-	if r == nil || r.closed || len(r.keys.slots) >= maxSharedKeys {
+
+	shared = q.newest
+	if shared == nil || shared.closed || len(shared.keys.slots) >= maxSharedKeys {
 		ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // no single caller owns the statement; leave cancels it
-		r = &sharedRead{cancel: cancel, done: make(chan struct{})}
-		q.newest = r
-		go q.run(ctx, r)
+		shared = &sharedRead{cancel: cancel, done: make(chan struct{})}
+		q.newest = shared
+		go q.run(ctx, shared)
 	}
-	r.callers++
-	k := &r.keys
-	first = len(k.slots)
+
+	shared.callers++
+	first = len(shared.keys.slots)
 	for _, key := range keys {
-		k.slots, k.videos, k.users = append(k.slots, int64(key.Slot)), append(k.videos, string(key.Video)), append(k.users, string(user))
+		shared.keys.slots = append(shared.keys.slots, int64(key.Slot))
+		shared.keys.videos = append(shared.keys.videos, string(key.Video))
+		shared.keys.users = append(shared.keys.users, string(user))
 	}
-	return r, first
+	return shared, first
 }
 
 // leave removes a caller from a statement. It cancels a statement that has no caller left.
-func (q *readQueue) leave(r *sharedRead) {
+func (q *readQueue) leave(shared *sharedRead) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if r.callers--; r.callers == 0 {
-		r.closed = true
-		r.cancel()
+
+	shared.callers--
+	if shared.callers == 0 {
+		shared.closed = true
+		shared.cancel()
 	}
 }
 
-// run waits for the turn of a statement, and runs the statement.
-func (q *readQueue) run(ctx context.Context, r *sharedRead) {
+// run waits until the queue may start another statement, and then runs the statement for all callers that have joined it.
+func (q *readQueue) run(ctx context.Context, shared *sharedRead) {
 	select {
 	case q.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -127,21 +130,27 @@ func (q *readQueue) run(ctx context.Context, r *sharedRead) {
 	}
 	passTurn := sync.OnceFunc(func() { <-q.turn })
 	defer passTurn()
+
 	q.running <- struct{}{}
 	defer func() { <-q.running }()
 
 	q.mu.Lock()
-	r.closed = true
+	shared.closed = true
 	q.mu.Unlock()
-	defer time.AfterFunc(q.interval(), passTurn).Stop()
-	defer close(r.done)
+
+	timer := time.AfterFunc(q.interval(), passTurn)
+	defer timer.Stop()
+
+	defer close(shared.done)
 	defer func() {
 		if reason := recover(); reason != nil {
-			r.err = fmt.Errorf("the read panicked: %v\n%s", reason, debug.Stack())
+			shared.err = fmt.Errorf("the read panicked: %v\n%s", reason, debug.Stack())
 		}
 	}()
+
 	began := time.Now()
-	if r.rows, r.err = q.query(ctx, r.keys); r.err == nil {
+	shared.rows, shared.err = q.query(ctx, shared.keys)
+	if shared.err == nil {
 		q.latency.Store(int64(time.Since(began)))
 	}
 }
@@ -149,7 +158,8 @@ func (q *readQueue) run(ctx context.Context, r *sharedRead) {
 // interval returns how long a running statement delays the next statement. For a distant database, this spreads
 // the concurrent statements evenly over one round trip, so a caller waits only for a fraction of the round trip.
 func (q *readQueue) interval() time.Duration {
-	return min(max(time.Duration(q.latency.Load()/int64(cap(q.running))), minReadInterval), maxReadInterval)
+	spacing := time.Duration(q.latency.Load() / int64(cap(q.running)))
+	return min(max(spacing, minReadInterval), maxReadInterval)
 }
 
 // regionSet marks the regions that store some keys. It identifies each region by the region's lowest slot.
@@ -164,8 +174,10 @@ func (s *Store) queueFor(keys []storage.Key) *readQueue {
 			regions[placement.LowestSlot(key.Slot)] = true
 		}
 	}
+
 	s.queuesMu.Lock()
 	defer s.queuesMu.Unlock()
+
 	if s.queues[regions] == nil {
 		s.queues[regions] = newReadQueue(s.sharedReads, s.queryReactions)
 	}

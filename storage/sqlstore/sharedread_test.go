@@ -54,10 +54,11 @@ func (h heldReads) get(ctx context.Context, user storage.UserID) func() (storage
 	}
 }
 
-// readDuringOlderRead forces this order: a read statement runs, Ann's like is acknowledged, a second caller
+// The test forces this order: a read statement runs, Ann's like is acknowledged, a second caller
 // arrives, and only then the statement returns. The second caller must see the like.
-func readDuringOlderRead(t *testing.T) (found []string) {
-	t.Helper()
+func TestSharedReadSeesWriteAcknowledgedBeforeCallerArrived(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "CockroachDB has a read queue for each set of regions")
 	h := holdReads(t)
 	first := h.get(t.Context(), "ann")
 	<-h.ran
@@ -74,16 +75,7 @@ func readDuringOlderRead(t *testing.T) (found []string) {
 	require.Equal(t, storage.None, before)
 	after, err := second()
 	require.NoError(t, err)
-	if after != storage.Like {
-		found = append(found, "a read that began after the like returned "+after.String())
-	}
-	return found
-}
-
-func TestSharedReadSeesWriteAcknowledgedBeforeCallerArrived(t *testing.T) {
-	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "CockroachDB has a read queue for each set of regions")
-	require.Empty(t, readDuringOlderRead(t))
+	require.Equal(t, storage.Like, after)
 }
 
 func TestSharedReadServesWaitingCallersWithOneStatementAlthoughOneCancels(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"likewise/storage/guard"
 )
 
-func TestNegativeControlsOfStandbys(t *testing.T) {
+func TestWithoutGuardsOfStandbys(t *testing.T) {
 	runNegativeControls(t, map[string]negativeControl{
 		"warnings are ignored: an acknowledged write is on no standby":      {[]*bool{&guard.Warnings}, unreplicated},
 		"replication waits are cancelled: an unreplicated write is visible": {[]*bool{&guard.Cancel}, unreplicatedRead},

@@ -10,11 +10,11 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// KnownRegions returns the sorted regions of all topology epochs, including regions that no
-// longer serve slots.
+// KnownRegions returns, sorted, every region that serves slots or has served slots in an earlier topology.
 func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeouts.Read)
 	defer cancel()
+
 	rows, _ := s.Reads.Query(ctx, s.SQL.Text("read_known_regions")) // CollectRows returns the error
 	known, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
@@ -28,9 +28,11 @@ func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeouts.Read)
 	defer cancel()
+
 	var incarnation int64
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Text("next_incarnation"), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
+
 	if err := pgsession.Send(ctx, s.Writes, batch); err != nil {
 		return 0, fmt.Errorf("allocate an incarnation for %q: %w", node, s.AsConnectError(ctx, sqldb.Unavailable(err)))
 	}

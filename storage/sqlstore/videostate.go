@@ -32,8 +32,10 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 		return change, err
 	})
 	if err != nil && !reached {
-		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err})
+		unavailable := &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err}
+		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, unavailable)
 	}
+
 	if err == nil && guard.VideoBarrier {
 		err = s.WaitForWriters(ctx)
 	}
@@ -46,6 +48,7 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 // setVideoState commits the state, in a transaction that writes nothing else.
 func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
 	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
+
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Traits.Begin)
 	batch.Queue(s.SQL.Text("insert_video"), video, state)
@@ -53,10 +56,13 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	batch.Queue(s.SQL.Text("update_video"), video, state)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
 	s.SQL.Traits.QueueClock(batch, &change.CommittedAt)
+
 	if err := s.sendTransaction(ctx, batch); err != nil {
 		return storage.VideoChange{}, err
 	}
-	if change.Changed = change.Previous != state; change.Changed {
+
+	change.Changed = change.Previous != state
+	if change.Changed {
 		change.Generation++
 	}
 	return change, nil
@@ -74,6 +80,7 @@ func (s *Store) ListVideoStates(ctx context.Context, from storage.VideoID, limit
 // It retries until ctx ends.
 func (s *Store) WaitForWriters(ctx context.Context) error {
 	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(s.SQL.Traits.BarrierConns)
 	for slots := range slices.Chunk(all, s.SQL.Traits.BarrierSlots) {
@@ -82,6 +89,7 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 			return err
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("wait for writes in flight: %w", err)
 	}
@@ -93,6 +101,7 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 // Then a write that has lost its lock cannot commit afterwards.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	texts, placement := s.SQL.ForSlots(slots...)
+
 	locked := 0
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Traits.Begin)
@@ -101,12 +110,17 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
+
 	err := s.sendTransaction(ctx, batch)
 	if err == nil && locked != len(slots) {
 		err = storage.ErrStaleMap
 	}
-	if sqldb.IsStalePlacement(err) && s.SQL.Invalidate(placement) {
-		return &stalePlacementError{err}
+
+	if sqldb.IsStalePlacement(err) {
+		invalidated := s.SQL.Invalidate(placement)
+		if invalidated {
+			return &stalePlacementError{err}
+		}
 	}
 	return err
 }
@@ -122,11 +136,13 @@ func (e *stalePlacementError) Error() string { return e.cause.Error() }
 func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
+
 	conn, err := s.acquireAdmin(ctx)
 	if err != nil {
 		return &notReachedError{err}
 	}
 	defer s.Release(ctx, conn)
+
 	s.Primary.Queue(batch, new(string))
 	return sqldb.Send(ctx, conn, batch)
 }
@@ -159,7 +175,9 @@ func notReached(err error) bool {
 // permanently, or ctx ends.
 func retryIdempotent[T any](ctx context.Context, do func() (T, error)) (T, error) {
 	wait := backoff.NewExponentialBackOff()
-	wait.InitialInterval, wait.MaxInterval = sqldb.BackoffBase, sqldb.BackoffMax
+	wait.InitialInterval = sqldb.BackoffBase
+	wait.MaxInterval = sqldb.BackoffMax
+
 	return backoff.Retry(ctx, func() (T, error) {
 		done, err := do()
 		permanent := !notReached(err) && sqldb.Classify(err, sqldb.CommitSent) == sqldb.Broken
