@@ -76,7 +76,7 @@ func (db database) readAll(tb testing.TB, req Request) Page {
 
 func (db database) now(tb testing.TB) time.Time {
 	tb.Helper()
-	now, err := db.store.Now(tb.Context())
+	now, err := db.store.DB.Now(tb.Context())
 	require.NoError(tb, err)
 	return now
 }
@@ -161,14 +161,14 @@ func TestListSharesPagesAmongSlots(t *testing.T) {
 	first := db.page(t, Request{First: 1, Last: 3, PageSize: 256})
 	require.Equal(t, map[storage.VideoID][]int64{"1": sequence(1, 123), "2": sequence(1, 123), "3": sequence(1, 10)}, offsets(first.Changes))
 	require.True(t, first.More)
-	require.Equal(t, first.Changes[255].Time.Add(-db.store.ClockOffset), first.AsOf, "slot 2 is the unfinished slot that is furthest behind")
+	require.Equal(t, first.Changes[255].Time.Add(-db.store.DB.ClockOffset), first.AsOf, "slot 2 is the unfinished slot that is furthest behind")
 
 	for _, want := range []map[storage.VideoID][]int64{{"1": sequence(124, 210), "2": sequence(124, 210)}, {}} {
 		before := db.now(t)
 		first = db.page(t, after(first))
 		require.Equal(t, want, offsets(first.Changes))
 		require.False(t, first.More)
-		require.WithinRange(t, first.AsOf, before.Add(-db.store.ClockOffset), db.now(t))
+		require.WithinRange(t, first.AsOf, before.Add(-db.store.DB.ClockOffset), db.now(t))
 	}
 	db.fill(t, 1, 1, 300, time.Hour)
 	require.True(t, first.AsOf.Equal(db.page(t, after(first)).AsOf), "the as-of does not go back")
@@ -188,7 +188,7 @@ func TestStartTimeMissesNoChange(t *testing.T) { // R27
 			first := n + 1 - int64(len(read))
 			require.Equal(t, sequence(first, n), read)
 			require.LessOrEqual(t, first, max(second, 1), "a change is missing")
-			require.GreaterOrEqual(t, first, min(second-10-int64(math.Ceil(db.store.ClockOffset.Seconds())), n+1), "the start is too early")
+			require.GreaterOrEqual(t, first, min(second-10-int64(math.Ceil(db.store.DB.ClockOffset.Seconds())), n+1), "the start is too early")
 		}
 	}
 }
@@ -202,7 +202,7 @@ func TestListOnSweptLog(t *testing.T) { // R27
 	beforeLast := db.page(t, from(Oldest))
 	db.fill(t, 0, 1, 1, 3*time.Hour)
 	read := db.page(t, after(beforeLast))
-	oldest := read.Changes[0].Time.Add(maxWriteTime + db.store.ClockOffset)
+	oldest := read.Changes[0].Time.Add(maxWriteTime + db.store.DB.ClockOffset)
 	db.sweep(t, 2*time.Hour)
 
 	for _, req := range []Request{after(unread), after(beforeLast), since(oldest.Add(-time.Microsecond))} {
@@ -259,7 +259,7 @@ func TestSweepDuringPageLosesNothing(t *testing.T) {
 	c, err := req.cursor()
 	require.NoError(t, err)
 	var page Page
-	require.NoError(t, db.store.Snapshot(t.Context(), func(ctx context.Context, tx *sqldb.Tx) (err error) {
+	require.NoError(t, db.store.DB.Snapshot(t.Context(), func(ctx context.Context, tx *sqldb.Tx) (err error) {
 		tx.Queue("changes_read_origin") // takes the snapshot
 		require.NoError(t, tx.Flush(ctx))
 		db.sweep(t, time.Minute)

@@ -27,7 +27,7 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 		require.Empty(t, server.Refusals())
 	})
 	db := openDatabase(t, server.URL(direct.Path[1:]))
-	require.NoError(t, db.store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, db.store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	db.changeBob(t, 2)
 	page := db.page(t, since(db.now(t).Add(-time.Hour)))
 	db.changeBob(t, 1)
@@ -36,8 +36,8 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 
 	c, err := decodeCursor(page.Cursor)
 	require.NoError(t, err)
-	require.Positive(t, db.store.ClockOffset)
-	require.Equal(t, db.store.ClockOffset, c.snapshot.Sub(page.AsOf))
+	require.Positive(t, db.store.DB.ClockOffset)
+	require.Equal(t, db.store.DB.ClockOffset, c.snapshot.Sub(page.AsOf))
 
 	// The emulation's snapshots do not lag, so the test forges the cursor of a newer snapshot.
 	c.positions[0].next += 10

@@ -25,7 +25,7 @@ func TestCursorAfterPgRestoreAndRestart(t *testing.T) { // R27, R46
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
 	db := openDatabase(t, server.URL("postgres"))
-	require.NoError(t, db.store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, db.store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	checkRestores(t, db, func(t *testing.T) func() {
 		t.Helper()
 		archive, err := server.Dump(t.Context(), "postgres")

@@ -57,7 +57,7 @@ func (r record) result() Result {
 }
 
 func readRecords(ctx context.Context, store *sqlstore.Store, statement string, args ...any) ([]record, error) {
-	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[record], statement, args...)
+	return sqldb.Collect(ctx, store.DB.Transact, pgx.RowToStructByPos[record], statement, args...)
 }
 
 // hashKey is the secret with which the ids of erased users are hashed. The table erasure_key stores
@@ -65,7 +65,7 @@ func readRecords(ctx context.Context, store *sqlstore.Store, statement string, a
 type hashKey string
 
 func readKey(ctx context.Context, store *sqlstore.Store) (key hashKey, now time.Time, err error) {
-	err = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+	err = store.DB.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("erasure_read_key").QueryRow(func(row pgx.Row) error { return row.Scan(&key, &now) })
 		return nil
 	})

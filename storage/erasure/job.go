@@ -84,7 +84,7 @@ func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 	}
 
 	if len(pending) > 0 {
-		j.age.Set(j.eraser.Store.Clock().Now().Sub(pending[0].DueAt).Seconds())
+		j.age.Set(j.eraser.Store.DB.Clock().Now().Sub(pending[0].DueAt).Seconds())
 	} else if err == nil {
 		j.age.Set(0)
 	}
@@ -97,7 +97,7 @@ func Pending(ctx context.Context, store *sqlstore.Store) (int, time.Duration, er
 	if len(pending) == 0 {
 		return 0, 0, err
 	}
-	return len(pending), max(0, store.Clock().Now().Sub(pending[0].DueAt)), err
+	return len(pending), max(0, store.DB.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
 // finish carries out one erasure. Another node may complete the erasure first, and the user may then react

@@ -114,7 +114,7 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 	}
 	scan := func(statement string, position func(row) any) error {
 		return sqlstore.WalkPages(func(after row) ([]row, error) {
-			return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
+			return sqldb.Collect(ctx, store.DB.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
 		}, func(r row) error { visit(r.User); return nil })
 	}
 

@@ -128,7 +128,7 @@ func (u Undo) remove(ctx context.Context, before time.Time, prepare PrepareFunc)
 // before the first undo. If the identity has changed, the undos may be lost, so complete fails.
 func (e Eraser) complete(ctx context.Context, r record, identity string) (record, error) {
 	var updated []record
-	err := e.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+	err := e.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
 			return err
 		}

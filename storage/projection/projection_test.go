@@ -88,7 +88,7 @@ func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
 	db.project(t)
 	projected := db.counts(t, "cat")
 	require.EqualValues(t, 1, projected.Likes)
-	require.Greater(t, projected.AsOf.Add(db.store.ClockOffset), written.CommittedAt)
+	require.Greater(t, projected.AsOf.Add(db.store.DB.ClockOffset), written.CommittedAt)
 	storagetest.RunJob(t, newProjector(db.store).Run)
 	wait.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
 }
@@ -164,7 +164,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "UPDATE cursors SET updated_at = updated_at - $1::INTERVAL WHERE name = 'counts'", db.store.SQL.Traits.TakeOverAfter)
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET updated_at = updated_at - $1::INTERVAL WHERE name = 'counts'", db.store.DB.SQL.Traits.TakeOverAfter)
 	storagetest.RunJob(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, storagetest.Drift(t, db.conn))
 }

@@ -60,7 +60,7 @@ func (c VideoCleanup) Run(ctx context.Context) {
 func (c VideoCleanup) pass(ctx context.Context) (failed error) {
 	var after storage.VideoID
 	for {
-		videos, err := sqldb.Collect(ctx, c.Store.Snapshot, pgx.RowToStructByPos[deletedVideo], "cleanup_list_videos", after, c.Retention.Seconds())
+		videos, err := sqldb.Collect(ctx, c.Store.DB.Snapshot, pgx.RowToStructByPos[deletedVideo], "cleanup_list_videos", after, c.Retention.Seconds())
 		if err != nil || len(videos) == 0 {
 			return cmp.Or(failed, sqldb.ReportedIfDown(err))
 		}
@@ -79,7 +79,7 @@ func (c VideoCleanup) pass(ctx context.Context) (failed error) {
 
 func (c VideoCleanup) cleanVideo(ctx context.Context, v deletedVideo) error {
 	var slots []storage.Slot
-	err := c.Store.Snapshot(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+	err := c.Store.DB.Snapshot(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		for _, slot := range c.Slots() {
 			tx.Queue("cleanup_probe_slot", slot, v.ID).Query(sqldb.AppendTo(&slots, pgx.RowTo[storage.Slot]))
 		}
@@ -106,7 +106,7 @@ func (c VideoCleanup) cleanSlot(ctx context.Context, v deletedVideo, slot storag
 
 	var after storage.UserID
 	for {
-		rows, err := sqldb.Collect(ctx, c.Store.Snapshot, pgx.RowToStructByPos[row], "cleanup_list_reactions", slot, v.ID, after, cleanupChunk)
+		rows, err := sqldb.Collect(ctx, c.Store.DB.Snapshot, pgx.RowToStructByPos[row], "cleanup_list_reactions", slot, v.ID, after, cleanupChunk)
 		if err != nil {
 			return err
 		}

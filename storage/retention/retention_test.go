@@ -256,8 +256,8 @@ func TestSweeperNeedsOnlyTheWriteRole(t *testing.T) {
 
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
-	migratedRoles, err := db.writer.Roles(t.Context())
+	require.NoError(t, db.writer.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
+	migratedRoles, err := db.writer.Schema.Roles(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() { // roles belong to the server, so they outlive the test's database
 		roles := strings.Join(migratedRoles, ", ")

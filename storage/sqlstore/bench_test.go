@@ -113,7 +113,7 @@ func durableStore(b *testing.B) *sqlstore.Store {
 	s := storagetest.Open(b, server.URL("postgres"), func(cfg *sqlstore.Config) {
 		cfg.Committer.ColdSlot = func(storage.Slot) storage.Slot { return 0 } // as in a node
 	})
-	require.NoError(b, s.Migrate(b.Context(), schema.Spec{Homes: storagetest.HomesOf("eu")}))
+	require.NoError(b, s.Schema.Migrate(b.Context(), schema.Spec{Homes: storagetest.HomesOf("eu")}))
 
 	return s
 }

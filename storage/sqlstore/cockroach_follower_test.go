@@ -55,7 +55,7 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	require.GreaterOrEqual(t, b.now(t).Sub(got.AsOf), staleness+offset, "the as-of is the read timestamp minus the maximum clock offset")
 	b.awaitState(t, counts.FollowerUp)
 	require.Equal(t, newest, e.readAt(0, "")[0])
-	require.False(t, b.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
+	require.False(t, b.DB.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
 
 	// A node in a partitioned region may be unable to log in, so its probes must not close connections.
 	e.Inject(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})

@@ -61,7 +61,7 @@ func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, got.Source, "the primary replaces a follower that fails")
 
-	s.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour)) // as after a restore
+	s.DB.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour)) // as after a restore
 	requireTrips(reactedAt, storage.Follower, "strong", "strong")
 }
 

@@ -66,7 +66,7 @@ func TestCockroachTopologyReloadsPlacement(t *testing.T) {
 	requireKnown(t, s, "ap", "eu", "us")
 	for range 2 {
 		before := len(e.Sent())
-		_, err := s.Topology(t.Context())
+		_, err := s.Schema.Topology(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM public.placements")
 	}
@@ -80,7 +80,7 @@ func TestCockroachWritesNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	likeConcurrently(t, s, "cat", "ann")
 	require.NotContains(t, strings.Join(e.sentSince(before, ""), "\n"), "home_region", "the store has not loaded the placement yet")
 
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	regions := storagetest.Regions()
 	for slot := storage.Slot(5); slot < storage.Slots; slot += 50 {
@@ -104,7 +104,7 @@ func TestCockroachWriteRetriesAfterRegionColumnIsDropped(t *testing.T) { // R42
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	likeConcurrently(t, s, "cat", "ann")
 
@@ -136,7 +136,7 @@ func TestCockroachWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 	_, err := conn.Exec(t.Context(), "UPDATE placements SET region = CASE region WHEN 'eu' THEN 'us' WHEN 'us' THEN 'ap' ELSE 'eu' END")
 	require.NoError(t, err)
 	s := e.open(t)
-	_, err = s.Topology(t.Context())
+	_, err = s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	before := len(e.Sent())
 	likeConcurrently(t, s, "cat", "ann")
@@ -159,7 +159,7 @@ func TestCockroachOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	lost := e.Inject(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Stall(), Applied: true})
 	reply := setAsync(t.Context(), s, set("cat", "ann", storage.Like))
@@ -187,7 +187,7 @@ func TestCockroachColdVideoIsCountedInRegionOfRow(t *testing.T) { // R42
 	sqlstore.KeepCold(s)
 	likeConcurrently(t, s, "cat", usersOf("cat", 3, 1)...)
 	require.EqualValues(t, 255, count(t, e.direct, "SELECT counter_slot FROM reactions"), "the store has not loaded the placement yet")
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	for slot := storage.Slot(0); slot < storage.Slots; slot += 51 {
 		likeConcurrently(t, s, "dog", usersOf("dog", slot, 1)...)

@@ -47,7 +47,7 @@ func migrateEmulated(ctx context.Context, direct string) error {
 		return err
 	}
 	defer store.Close()
-	return store.Migrate(ctx, schema.Spec{Homes: storagetest.Regions()})
+	return store.Schema.Migrate(ctx, schema.Spec{Homes: storagetest.Regions()})
 }
 
 // emulatorURL returns the URL that reaches a PostgreSQL database through the emulator.
@@ -95,8 +95,8 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	require.Equal(t, sqldb.CockroachDB, s.Dialect())
-	topology, err := s.Topology(t.Context())
+	require.Equal(t, sqldb.CockroachDB, s.DB.Dialect())
+	topology, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, storagetest.Regions(), topology.Regions)
 
@@ -118,7 +118,7 @@ func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t, func(c *sqlstore.Config) { c.ReadConnections = 2 })
-	s.LoadPlacement(t.Context())
+	s.DB.LoadPlacement(t.Context())
 	stall := e.Inject(fakecockroach.Rule{On: "WHERE r.version IS NOT NULL", Do: fakecockroach.Stall()})
 	stalled := make(chan error, 1)
 	go func() {
@@ -144,8 +144,8 @@ func TestCockroachRestoreChangesIdentity(t *testing.T) {
 
 	storagetest.Exec(t, storagetest.Conn(t, e.direct), "ALTER TABLE counter_shards RENAME TO replaced; CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL)")
 	wait.Until(t, "the heartbeat notices the restore", func() bool { return s.Identity() != written.Identity })
-	require.False(t, s.Heartbeat.MinAsOf.Allows(written.CommittedAt), "a follower read could see the replaced table")
-	require.NoError(t, s.Transact(t.Context(), func(ctx context.Context, tx *sqldb.Tx) error {
+	require.False(t, s.DB.Heartbeat.MinAsOf.Allows(written.CommittedAt), "a follower read could see the replaced table")
+	require.NoError(t, s.DB.Transact(t.Context(), func(ctx context.Context, tx *sqldb.Tx) error {
 		require.NoError(t, tx.Flush(ctx))
 		require.Equal(t, s.Identity(), tx.Identity(), "jobs compare these identities")
 		return nil

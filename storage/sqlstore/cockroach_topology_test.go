@@ -24,14 +24,14 @@ import (
 func fourRegions(t *testing.T) *emulated {
 	t.Helper()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu", "us", "ap", "sa"} })
-	require.NoError(t, e.open(t).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, e.open(t).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return e
 }
 
 func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
-	layout, err := e.open(t).Layout(t.Context())
+	layout, err := e.open(t).Schema.Layout(t.Context())
 	require.NoError(t, err)
 	want := schema.Spec{Homes: storagetest.Regions()}.Layout(sqldb.CockroachDB, layout.Database)
 	require.ElementsMatch(t, []string{"eu", "us", "ap", "sa"}, layout.Cluster)
@@ -48,13 +48,13 @@ func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 			e := unmigrated(t)
 			s := e.open(t)
 			script := e.Inject(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
-			require.Error(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+			require.Error(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 			require.Equal(t, 1, script.Hits())
-			_, err := s.Topology(t.Context())
+			_, err := s.Schema.Topology(t.Context())
 			require.ErrorIs(t, err, sqldb.ErrNoSchema, "a node must not serve from an incomplete schema")
 
-			require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
-			topology, err := s.Topology(t.Context())
+			require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+			topology, err := s.Schema.Topology(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, storagetest.Regions(), topology.Regions)
 		})
@@ -65,13 +65,13 @@ func TestCockroachMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
-	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.HomesOf("sa")}))
-	layout, err := s.Layout(t.Context())
+	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.HomesOf("sa")}))
+	layout, err := s.Schema.Layout(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, storagetest.Regions(), layout.Placed)
 	require.NotContains(t, layout.Regions, "sa")
 
-	err = s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
+	err = s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
 	var other *schema.SurvivalError
 	require.ErrorAs(t, err, &other)
 	require.Equal(t, schema.SurviveRegion, other.Have)
@@ -81,7 +81,7 @@ func TestCockroachMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu"} })
 	s := e.open(t)
-	err := s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+	err := s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
 	var missing *schema.RegionsError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, []string{"us", "ap"}, missing.Missing)
@@ -99,7 +99,7 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	e := fourRegions(t)
 	unaware, aware, admin := e.open(t), e.open(t), e.open(t)
 	for _, s := range []*sqlstore.Store{unaware, aware} {
-		_, err := s.Topology(t.Context())
+		_, err := s.Schema.Topology(t.Context())
 		require.NoError(t, err)
 	}
 	reactions := []storage.Reaction{storage.Like, storage.Dislike}
@@ -122,14 +122,14 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	for round := range 3 { // round 0 moves rows, round 1 drops the old columns, round 2 has no steps
 		plan := planFor(t, admin, want)
 		for _, step := range plan.Steps {
-			require.NoError(t, admin.Apply(t.Context(), schema.Plan{Steps: []schema.Step{step}}, &progressRecorder{}), step.SQL)
-			_, err := aware.Topology(t.Context()) // as a node does when it learns of a new epoch
+			require.NoError(t, admin.Schema.Apply(t.Context(), schema.Plan{Steps: []schema.Step{step}}, &progressRecorder{}), step.SQL)
+			_, err := aware.Schema.Topology(t.Context()) // as a node does when it learns of a new epoch
 			require.NoError(t, err)
 			write()
 		}
 		require.Equal(t, round == 2, len(plan.Steps) == 0)
 	}
-	layout, err := admin.Layout(t.Context())
+	layout, err := admin.Schema.Layout(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
@@ -147,13 +147,13 @@ func TestCockroachAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	e := fourRegions(t)
 	s := e.open(t)
 	abandoned := planFor(t, s, schema.Target{Served: storagetest.HomesOf("us", "eu"), MoveRows: true})
-	require.NoError(t, s.Apply(t.Context(), schema.Plan{Steps: abandoned.Steps[:5]}, &progressRecorder{}))
+	require.NoError(t, s.Schema.Apply(t.Context(), schema.Plan{Steps: abandoned.Steps[:5]}, &progressRecorder{}))
 
 	want := schema.Target{Served: storagetest.HomesOf("ap", "eu"), MoveRows: true}
 	for range 2 {
-		require.NoError(t, s.Apply(t.Context(), planFor(t, s, want), &progressRecorder{}))
+		require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, want), &progressRecorder{}))
 	}
-	layout, err := s.Layout(t.Context())
+	layout, err := s.Schema.Layout(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 3, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
@@ -174,11 +174,11 @@ func TestCockroachApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	p := &cancelOnWait{stop: stop}
-	require.ErrorIs(t, s.Apply(ctx, plan, p), context.Canceled)
+	require.ErrorIs(t, s.Schema.Apply(ctx, plan, p), context.Canceled)
 	require.Equal(t, wantNote, p.waited)
 	require.Zero(t, p.begun)
 	ctx, p.stop = context.WithCancel(t.Context())
-	require.ErrorIs(t, s.Await(ctx, p), context.Canceled)
+	require.ErrorIs(t, s.Schema.Await(ctx, p), context.Canceled)
 }
 
 func TestCockroachApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
@@ -200,7 +200,7 @@ func TestCockroachApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
 			require.Equal(t, tt.hasDDL, plan.HasDDL())
 			require.NotContains(t, strings.Join(plan.Notes, " "), "job 42")
 			p := &progressRecorder{}
-			require.NoError(t, s.Apply(t.Context(), plan, p))
+			require.NoError(t, s.Schema.Apply(t.Context(), plan, p))
 			require.Empty(t, p.waiting)
 			require.Len(t, p.steps, len(plan.Steps))
 		})
@@ -249,7 +249,7 @@ func TestCockroachSchemaScriptMatchesMigrate(t *testing.T) {
 			require.NoError(t, err, step.SQL)
 		}
 	}
-	layout, err := e.open(t).Layout(t.Context())
+	layout, err := e.open(t).Schema.Layout(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, layout.Placement)
 	require.Equal(t, storagetest.Regions(), layout.Placed)

@@ -61,7 +61,7 @@ func TestCockroachSetVideoStateLocksHeadsOneByOne(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	e.Inject(fakecockroach.Rule{On: "^" + lockHead, Do: fakecockroach.Fail("40001"), Skip: 100, Times: 5})
 	before := len(e.Sent())
@@ -186,7 +186,7 @@ func TestCockroachUnavailableRegionDoesNotFailOtherRegions(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t, oneWorker)
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	likeConcurrently(t, s, "dog", usersOf("dog", 0, 1)...)
 	lost := e.Inject(fakecockroach.Rule{On: "FROM public.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
@@ -220,9 +220,9 @@ func TestCockroachFailedTransactionKeepsConnection(t *testing.T) { // R43
 				return users
 			}
 			opened := func(do func()) int {
-				before := s.Writes.Stat().NewConnsCount()
+				before := s.DB.Writes.Stat().NewConnsCount()
 				do()
-				return int(s.Writes.Stat().NewConnsCount() - before)
+				return int(s.DB.Writes.Stat().NewConnsCount() - before)
 			}
 			refusing := e.Inject(fakecockroach.Rule{On: "FROM public.slots", Do: fakecockroach.Fail(state), Times: 24})
 			require.LessOrEqual(t, opened(func() { likeConcurrently(t, s, "dog", users(0, 12)...) }), 12, "at most one connection per concurrent write")

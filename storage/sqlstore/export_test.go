@@ -11,7 +11,7 @@ import (
 // Connections returns the maximum number of connections that a Store opens.
 func Connections(s *Store) int {
 	sum := 0
-	for _, pool := range []*pgxpool.Pool{s.Writes, s.Reads, s.FollowerPool, s.Admin, s.HeartbeatPool, s.Probes} {
+	for _, pool := range []*pgxpool.Pool{s.DB.Writes, s.DB.Reads, s.DB.FollowerPool, s.DB.Admin, s.DB.HeartbeatPool, s.DB.Probes} {
 		if pool != nil {
 			sum += int(pool.Config().MaxConns)
 		}

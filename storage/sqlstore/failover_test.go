@@ -37,7 +37,7 @@ func dedicatedServer(t *testing.T) (*postgres.Server, string) {
 	s, err := sqlstore.Open(t.Context(), storagetest.Config(primaryURL))
 	require.NoError(t, err)
 	defer s.Close()
-	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return server, primaryURL
 }
 
@@ -134,7 +134,7 @@ func stalePrimaryReturns(t *testing.T) []string {
 	require.NoError(t, promoted.Crash(t.Context()))
 	require.NoError(t, server.Restart(t.Context()))
 	wait.Until(t, "the store accepts or rejects the old primary", func() bool {
-		err = s.Writes.Ping(t.Context())
+		err = s.DB.Writes.Ping(t.Context())
 		return err == nil || errors.Is(err, pgsession.ErrReplaced)
 	})
 	ctx := t.Context()
@@ -167,7 +167,7 @@ func TestFailoverMovesFollowerReadsToAnotherStandby(t *testing.T) {
 	promoted, err := first.Promote(t.Context())
 	require.NoError(t, err)
 	began, conn := time.Now(), storagetest.Conn(t, promoted.URL("likewise"))
-	now, err := s.Now(t.Context())
+	now, err := s.DB.Now(t.Context())
 	require.NoError(t, err)
 	awaitFollowerCount(t, s, "cat", now)
 	wait.Until(t, "the store leaves the promoted server", func() bool { return storagetest.Number(t, conn, sessions) == 0 })

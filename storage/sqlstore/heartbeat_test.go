@@ -73,7 +73,7 @@ func TestBlockedAdminCallsDoNotStopHeartbeat(t *testing.T) {
 			ended <- err
 		}()
 	}
-	awaitLockWaits(t, url, int(store.Admin.Config().MaxConns))
+	awaitLockWaits(t, url, int(store.DB.Admin.Config().MaxConns))
 	watcher := storagetest.Conn(t, url)
 	storagetest.Exec(t, watcher, "DELETE FROM heartbeat")
 	wait.Until(t, "the node writes a new heartbeat", func() bool { return storagetest.Number(t, watcher, "SELECT count(*) FROM heartbeat") > 0 })

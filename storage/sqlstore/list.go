@@ -71,7 +71,7 @@ func (s *Store) ListByVideo(ctx context.Context, video storage.VideoID, after Li
 // ListAll returns the next page of all reactions in key order, including tombstones (reactions set to
 // NONE). Only the last page is empty.
 func (s *Store) ListAll(ctx context.Context, after ListEntry) ([]ListEntry, error) {
-	return sqldb.Collect(ctx, s.Snapshot, pgx.RowToStructByPos[ListEntry], "lists_all", after.Slot, after.Video, after.User)
+	return sqldb.Collect(ctx, s.DB.Snapshot, pgx.RowToStructByPos[ListEntry], "lists_all", after.Slot, after.Video, after.User)
 }
 
 // WalkPages calls visit for each row of each page, until a page is empty.
@@ -93,7 +93,7 @@ func WalkPages[Row any](nextPage func(after Row) ([]Row, error), visit func(Row)
 
 // readList runs a strong read. It retries after a broken connection, as after a restart of the database.
 func (s *Store) readList(ctx context.Context, statement string, args ...any) ([]ListEntry, error) {
-	return sqldb.RetryRead(ctx, s.Reads, func() ([]ListEntry, error) {
-		return sqldb.Collect(ctx, s.Read, pgx.RowToStructByPos[ListEntry], statement, args...)
+	return sqldb.RetryRead(ctx, s.DB.Reads, func() ([]ListEntry, error) {
+		return sqldb.Collect(ctx, s.DB.Read, pgx.RowToStructByPos[ListEntry], statement, args...)
 	})
 }

@@ -86,7 +86,7 @@ func holdHead(t *testing.T, url string, slot storage.Slot) (release func()) {
 func open(t *testing.T, url string, options ...storagetest.Option) *sqlstore.Store {
 	t.Helper()
 	s := storagetest.Open(t, url, options...)
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	return s
 }

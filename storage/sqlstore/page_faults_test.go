@@ -30,8 +30,8 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	proxy, proxied := startProxy(t, server.URL(direct.Path[1:]))
 	s := storagetest.Open(t, proxied)
-	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
-	s.LoadPlacement(t.Context())
+	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	s.DB.LoadPlacement(t.Context())
 	const users, seconds = 640, 3
 	user := func(i int) storage.UserID { return storage.UserID(fmt.Sprint("user-", i)) }
 	var asOf time.Time

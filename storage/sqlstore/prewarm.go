@@ -26,7 +26,7 @@ func (s *Store) Prewarm(ctx context.Context) error {
 	for range s.sharedReads {
 		group.Go(func() error {
 			_, err := s.queryReactions(ctx, reactionKeys{})
-			return s.ReadError(err)
+			return s.DB.ReadError(err)
 		})
 	}
 

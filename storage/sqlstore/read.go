@@ -31,14 +31,36 @@ func (s *Store) Get(ctx context.Context, slot storage.Slot, video storage.VideoI
 // GetMany is like Get for several reactions of one user. It takes one round trip and returns
 // the reactions in the order of keys.
 func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
-	ctx, cancel := s.ReadContext(ctx)
+	ctx, cancel := s.DB.ReadContext(ctx)
 	defer cancel()
 
 	rows, err := s.queueFor(keys).read(ctx, user, keys)
 	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.DB.ReadError(err))
 	}
 	return sqldb.Column(rows, func(row reactionRow) storage.VideoReaction { return row.VideoReaction }), nil
+}
+
+// CountShards reads the counter shards of a video and their as-of. The cost does not
+// depend on the number of reactions. If no follower is configured, it reads from the
+// primary: see CountShards.Source. If the follower is unusable, it returns a
+// counts.FollowerError, and the caller may retry with Primary.
+func (s *Store) CountShards(ctx context.Context, source storage.Source, video storage.VideoID) (storage.CountShards, error) {
+	counts, err := s.counts.Read(ctx, source, []storage.VideoID{video})
+	if err != nil {
+		return storage.CountShards{}, fmt.Errorf("read counts of %q: %w", video, err)
+	}
+	return counts[0], nil
+}
+
+// CountShardsOf reads the counter shards of many videos, each as CountShards
+// does, in one snapshot and in the order of videos, which must be distinct.
+func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	counts, err := s.counts.Read(ctx, source, videos)
+	if err != nil {
+		return nil, fmt.Errorf("read counts of %d videos: %w", len(videos), err)
+	}
+	return counts, nil
 }
 
 // maxCommitDelay bounds the time from a reaction's updated_at to the commit of its transaction.
@@ -50,12 +72,12 @@ const maxCommitDelay = 10 * time.Second
 func (s *Store) GetWithCounts(
 	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
 ) ([]storage.Own, error) {
-	ctx, cancel := s.ReadContext(ctx)
+	ctx, cancel := s.DB.ReadContext(ctx)
 	defer cancel()
 
 	rows, err := s.queueFor(keys).read(ctx, user, keys)
 	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.DB.ReadError(err))
 	}
 
 	own := make([]storage.Own, len(rows))
@@ -73,7 +95,7 @@ func (s *Store) GetWithCounts(
 	recentKeys := sqldb.Column(recent, func(i int) storage.Key { return keys[i] })
 	snapshots, source, err := s.readCounts(ctx, source, user, recentKeys)
 	if err != nil {
-		return nil, fmt.Errorf("read counts of %d videos: %w", len(recent), s.ReadError(err))
+		return nil, fmt.Errorf("read counts of %d videos: %w", len(recent), s.DB.ReadError(err))
 	}
 
 	for j, i := range recent {
@@ -89,9 +111,9 @@ func (s *Store) readCounts(
 	ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key,
 ) ([]reactionRow, storage.Source, error) {
 	// Just after a restore, a follower's snapshot still holds the reactions that the restore removed.
-	snapshotTime := s.Clock().Now().Add(-snapshotLag)
-	if source == storage.Follower && s.SQL.Traits.FollowerReads && s.Heartbeat.MinAsOf.Allows(snapshotTime) {
-		ctx, cancel := context.WithTimeout(ctx, s.Timeouts.FollowerRead)
+	snapshotTime := s.DB.Clock().Now().Add(-snapshotLag)
+	if source == storage.Follower && s.DB.SQL.Traits.FollowerReads && s.DB.Heartbeat.MinAsOf.Allows(snapshotTime) {
+		ctx, cancel := context.WithTimeout(ctx, s.DB.Timeouts.FollowerRead)
 		defer cancel()
 
 		if rows, err := s.followerCounts.read(ctx, user, keys); err == nil {
@@ -119,7 +141,7 @@ func withReaction(snapshot reactionRow, strong storage.State, source storage.Sou
 
 // queryReactions reads reactions and their videos' states from the primary. It returns one row for each key.
 func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	return sqldb.RetryRead(ctx, s.Reads, func() ([]reactionRow, error) {
+	return sqldb.RetryRead(ctx, s.DB.Reads, func() ([]reactionRow, error) {
 		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
 
 		var row storage.VideoReaction
@@ -129,24 +151,24 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 			all[position-1] = reactionRow{VideoReaction: row, updatedAt: updatedAt.Time}
 		})
 
-		_, err := s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
+		_, err := s.DB.Primary.Query(ctx, s.DB.Reads, scan, s.DB.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
 		return all, err
 	})
 }
 
 // queryPrimaryCounts reads reactions and their videos' counts in one snapshot of the primary.
 func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	return sqldb.RetryRead(ctx, s.Reads, func() (all []reactionRow, err error) {
-		scan := sqldb.AppendTo(&all, scanWithCounts(s.ClockOffset))
-		_, err = s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
+	return sqldb.RetryRead(ctx, s.DB.Reads, func() (all []reactionRow, err error) {
+		scan := sqldb.AppendTo(&all, scanWithCounts(s.DB.ClockOffset))
+		_, err = s.DB.Primary.Query(ctx, s.DB.Reads, scan, s.DB.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
 		return all, err
 	})
 }
 
 // queryFollowerCounts reads reactions and their videos' counts in one CockroachDB follower read.
 func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	scan := scanWithCounts(s.ClockOffset + time.Microsecond) // now() was rounded to microseconds
-	return sqldb.Collect(ctx, s.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
+	scan := scanWithCounts(s.DB.ClockOffset + time.Microsecond) // now() was rounded to microseconds
+	return sqldb.Collect(ctx, s.DB.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
 }
 
 // withSearchLimit returns the parameters of the statement read_reactions_with_counts.
@@ -174,7 +196,7 @@ func scanWithCounts(clockUncertainty time.Duration) pgx.RowToFunc[reactionRow] {
 func (s *Store) Recount(ctx context.Context, video storage.VideoID) (storage.Recount, error) {
 	var r storage.Recount
 	err := s.longRead(ctx, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, s.SQL.Text("recount"), video).
+		return tx.QueryRow(ctx, s.DB.SQL.Text("recount"), video).
 			Scan(&r.Stored.Likes, &r.Stored.Dislikes, &r.Rows.Likes, &r.Rows.Dislikes)
 	})
 	if err != nil {
@@ -190,20 +212,20 @@ const snapshotLag = 5 * time.Second
 // counter shard. The list is empty only at the end. On CockroachDB the first page waits for
 // snapshotLag, so that the pages include the videos of all earlier writes.
 func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	if after == "" && s.SQL.Traits.FollowerReads {
+	if after == "" && s.DB.SQL.Traits.FollowerReads {
 		storage.Sleep(ctx, snapshotLag)
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("list videos: %w", err)
 		}
 	}
 
-	return s.ListVideos(ctx, storage.AllSlots(), after, limit)
+	return s.DB.ListVideos(ctx, storage.AllSlots(), after, limit)
 }
 
 // longRead runs a read-only transaction that only ctx limits in time.
 func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
-	err := pgx.BeginTxFunc(ctx, s.Admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, s.SQL.Traits.Unbounded); err != nil {
+	err := pgx.BeginTxFunc(ctx, s.DB.Admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, s.DB.SQL.Traits.Unbounded); err != nil {
 			return err
 		}
 		return read(tx)

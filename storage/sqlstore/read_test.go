@@ -123,7 +123,7 @@ func TestCountShardsOf(t *testing.T) {
 	})
 	t.Run("a video without reactions has counts as of now", func(t *testing.T) {
 		t.Parallel()
-		now, err := s.Now(t.Context())
+		now, err := s.DB.Now(t.Context())
 		require.NoError(t, err)
 		got, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{"nowhere", videos[3], "elsewhere"})
 		require.NoError(t, err)
@@ -226,5 +226,5 @@ func TestFollowerReadUsesPrimaryWithoutStandby(t *testing.T) {
 	many, err := s.CountShardsOf(t.Context(), storage.Follower, []storage.VideoID{"cat"})
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, many[0].Source)
-	require.False(t, s.Clock().Now().Before(got.AsOf), "the store's clock follows the primary")
+	require.False(t, s.DB.Clock().Now().Before(got.AsOf), "the store's clock follows the primary")
 }

@@ -19,8 +19,8 @@ func TestMigrateReportsMissingRights(t *testing.T) {
 	empty := storagetest.EmptyURL(t)
 	user := createTestRole(t, empty)
 	store := storagetest.Open(t, modifyURL(t, empty, user, ""))
-	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})).Reason)
-	require.ErrorIs(t, store.CheckRights(t.Context()), sqldb.ErrNoSchema)
+	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})).Reason)
+	require.ErrorIs(t, store.DB.CheckRights(t.Context()), sqldb.ErrNoSchema)
 }
 
 func TestCheckRightsListsMissingRights(t *testing.T) {
@@ -30,21 +30,21 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 		return storagetest.Open(t, modifyURL(t, migrated, createTestRole(t, migrated, grants...), ""))
 	}
 	nothing := open()
-	_, err := nothing.Topology(t.Context())
+	_, err := nothing.Schema.Topology(t.Context())
 	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
 	_, err = nothing.NextIncarnation(t.Context(), "node-1")
 	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
 
 	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA public TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
-	_, err = reader.Topology(t.Context())
+	_, err = reader.Schema.Topology(t.Context())
 	require.NoError(t, err)
-	refused := requireConnectError(t, reader.CheckRights(t.Context()))
+	refused := requireConnectError(t, reader.DB.CheckRights(t.Context()))
 	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
 	require.Subset(t, refused.Missing, []string{"UPDATE on slots", "DELETE on changes"})
 	require.NotContains(t, refused.Missing, "INSERT on changes")
 
 	all := open("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO $ROLE")
-	require.NoError(t, all.CheckRights(t.Context()))
+	require.NoError(t, all.DB.CheckRights(t.Context()))
 }
 
 // R57
@@ -56,7 +56,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
 	owner := storagetest.Open(t, at)
 	for range 2 { // the migration is idempotent
-		require.NoError(t, owner.Migrate(t.Context(), spec))
+		require.NoError(t, owner.Schema.Migrate(t.Context(), spec))
 	}
 	prefix := schema.RolePrefix(admin.Config().Database, "")
 	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole}
@@ -77,8 +77,8 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	}
 
 	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) { c.FollowerURL = as[sqldb.CountsReaderRole] })
-	require.NoError(t, store.CheckRights(t.Context()))
-	_, err := store.Topology(t.Context())
+	require.NoError(t, store.DB.CheckRights(t.Context()))
+	_, err := store.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	_, err = store.NextIncarnation(t.Context(), "eu-1")
 	require.NoError(t, err)

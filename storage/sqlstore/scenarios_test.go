@@ -254,7 +254,7 @@ func disableDuringWrite(fault commitFault) dialectScenario {
 		disabled := make(chan error, 1)
 		go func() {
 			_, err := admin.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-			disabled <- errors.Join(err, admin.Reads.QueryRow(t.Context(), changes).Scan(&before))
+			disabled <- errors.Join(err, admin.DB.Reads.QueryRow(t.Context(), changes).Scan(&before))
 		}()
 		wait.Until(t, "SetVideoState returns, or waits for the slot as the outcome lookup does", func() bool {
 			return len(disabled) > 0 || !fault.expires && lockWaits(t, observer) > 1

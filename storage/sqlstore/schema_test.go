@@ -25,7 +25,7 @@ func foreignTable(table, create string) scenario {
 		conn := storagetest.Conn(t, url)
 		const relations = "SELECT count(*) FROM pg_class"
 		before := storagetest.Number(t, conn, relations)
-		err := storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+		err := storagetest.Open(t, url).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
 		isTable := storagetest.Number(t, conn, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
 		if storagetest.Number(t, conn, relations) != before || isTable && storagetest.Number(t, conn, "SELECT count(*) FROM "+table) > 0 {
 			found = append(found, "migrate changed the database")
@@ -65,7 +65,7 @@ func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 	url := storagetest.URL(t)
 	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
-	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, storagetest.Open(t, url).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 }
 
 // R47
@@ -74,11 +74,11 @@ func TestSchemaWithAnotherHashIsRefused(t *testing.T) {
 
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url)
-	require.NoError(t, s.CheckVersion(t.Context()))
+	require.NoError(t, s.Schema.CheckVersion(t.Context()))
 
 	storagetest.Exec(t, storagetest.Conn(t, url), "UPDATE likewise_versions SET schema_hash = 'other'")
-	require.ErrorIs(t, s.CheckVersion(t.Context()), schema.ErrSchemaDiffers)
-	require.ErrorIs(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), schema.ErrSchemaDiffers)
+	require.ErrorIs(t, s.Schema.CheckVersion(t.Context()), schema.ErrSchemaDiffers)
+	require.ErrorIs(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), schema.ErrSchemaDiffers)
 }
 
 func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
@@ -88,10 +88,12 @@ func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 	for node := range 4 {
 		store := storagetest.Open(t, url)
 		spec := schema.Spec{Homes: storagetest.HomesOf(fmt.Sprint("region-", node))}
-		nodes.Go(func() error { return errors.Join(store.Migrate(t.Context(), spec), store.Migrate(t.Context(), spec)) })
+		nodes.Go(func() error {
+			return errors.Join(store.Schema.Migrate(t.Context(), spec), store.Schema.Migrate(t.Context(), spec))
+		})
 	}
 	require.NoError(t, nodes.Wait())
-	topology, err := storagetest.Open(t, url).Topology(t.Context())
+	topology, err := storagetest.Open(t, url).Schema.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, topology.Epoch)
 	require.Equal(t, storagetest.HomesOf(topology.Regions[0]), topology.Regions, "the whole topology comes from one node")
@@ -100,9 +102,9 @@ func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 func TestEmptyDatabaseReportsMissingSchema(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Open(t, storagetest.EmptyURL(t))
-	_, err := s.Topology(t.Context())
+	_, err := s.Schema.Topology(t.Context())
 	require.ErrorIs(t, err, sqldb.ErrNoSchema)
-	_, err = s.Layout(t.Context())
+	_, err = s.Schema.Layout(t.Context())
 	require.ErrorIs(t, err, sqldb.ErrNoSchema)
 	_, err = s.KnownRegions(t.Context())
 	require.Error(t, err)

@@ -29,15 +29,15 @@ func TestDefaultTimeoutsReachSessions(t *testing.T) {
 		c.Timeouts = sqldb.DefaultTimeouts()
 		c.Timeouts.Connect, c.Timeouts.Ping = long.Connect, long.Ping
 	})
-	require.Equal(t, "2s", show(t, s.Writes, "idle_in_transaction_session_timeout"))
-	require.Equal(t, "4s", show(t, s.Writes, "statement_timeout"))
-	require.Equal(t, "1500ms", show(t, s.Writes, "lock_timeout"))
+	require.Equal(t, "2s", show(t, s.DB.Writes, "idle_in_transaction_session_timeout"))
+	require.Equal(t, "4s", show(t, s.DB.Writes, "statement_timeout"))
+	require.Equal(t, "1500ms", show(t, s.DB.Writes, "lock_timeout"))
 	// SHOW reads tcp_user_timeout from the socket, and returns 0 if PostgreSQL was built without that socket option.
 	var sent string
-	require.NoError(t, s.Writes.QueryRow(t.Context(), "SELECT reset_val FROM pg_settings WHERE name = 'tcp_user_timeout'").Scan(&sent))
+	require.NoError(t, s.DB.Writes.QueryRow(t.Context(), "SELECT reset_val FROM pg_settings WHERE name = 'tcp_user_timeout'").Scan(&sent))
 	require.Equal(t, "3000", sent)
-	require.Equal(t, "3s", show(t, s.Admin, "lock_timeout"))
-	require.Equal(t, "4s", show(t, s.Reads, "statement_timeout"))
+	require.Equal(t, "3s", show(t, s.DB.Admin, "lock_timeout"))
+	require.Equal(t, "4s", show(t, s.DB.Reads, "statement_timeout"))
 	require.Equal(t, sqldb.DefaultTimeouts(), sqlstore.WithDefaults(sqlstore.Config{}).Timeouts)
 }
 
@@ -51,7 +51,7 @@ func TestWriteSessionsForceSynchronousCommit(t *testing.T) {
 			url := storagetest.URL(t)
 			conn := storagetest.Conn(t, url)
 			storagetest.Exec(t, conn, "ALTER DATABASE "+conn.Config().Database+" SET synchronous_commit = "+configured)
-			require.Equal(t, want, show(t, open(t, url).Writes, "synchronous_commit"))
+			require.Equal(t, want, show(t, open(t, url).DB.Writes, "synchronous_commit"))
 		})
 	}
 }

@@ -169,7 +169,7 @@ type regionSet [storage.Slots]bool
 // is down. So callers share a queue only if they read the same regions. On PostgreSQL, all callers share one queue.
 func (s *Store) queueFor(keys []storage.Key) *readQueue {
 	var regions regionSet
-	if _, placement := s.SQL.ForSlots(0); placement != nil {
+	if _, placement := s.DB.SQL.ForSlots(0); placement != nil {
 		for _, key := range keys {
 			regions[placement.LowestSlot(key.Slot)] = true
 		}

@@ -80,7 +80,7 @@ func (b standbyFixture) asOf(t *testing.T) time.Time {
 func (b standbyFixture) age(t *testing.T) time.Duration {
 	t.Helper()
 	asOf := b.asOf(t)
-	return b.Clock().Now().Sub(asOf)
+	return b.DB.Clock().Now().Sub(asOf)
 }
 
 // setHeartbeat sets the heartbeat ahead of the primary's clock, and returns the new heartbeat.
@@ -158,7 +158,7 @@ func TestStandbyUnderFaults(t *testing.T) {
 		b.primary.ResetAll()
 		wait.Until(t, "the heartbeat fails", func() bool { return b.metric(t, "likewise_storage_heartbeat_failing", "") == 1 })
 		b.awaitState(t, counts.FollowerLagging)
-		require.Greater(t, b.age(t), b.MaxAge())
+		require.Greater(t, b.age(t), b.DB.MaxAge())
 		refusing.Heal()
 		b.awaitFresh(t)
 		b.awaitState(t, counts.FollowerUp)

@@ -33,7 +33,7 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	s := openWithStandby(t, url, storagetest.SharedStandbyURL(t, url))
-	began, err := s.Now(t.Context())
+	began, err := s.DB.Now(t.Context())
 	require.NoError(t, err)
 
 	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
@@ -176,7 +176,7 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 
 	var refused *sqldb.ConnectError
 	wait.Until(t, "the error lists the missing rights", func() bool { // wait until the standby has replayed the user and its grants
-		refused = requireConnectError(t, store.CheckRights(t.Context()))
+		refused = requireConnectError(t, store.DB.CheckRights(t.Context()))
 		return len(refused.Missing) == 2
 	})
 	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
@@ -188,11 +188,11 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 		fault := proxy.Arm(pgproxy.Refuse())
 		t.Cleanup(fault.Heal)
 		proxy.ResetAll()
-		require.NoError(t, store.CheckRights(t.Context()))
+		require.NoError(t, store.DB.CheckRights(t.Context()))
 		require.Equal(t, 1, logs.FilterMessageSnippet("could not reach the follower").Len())
 	})
 
 	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)
 	require.NoError(t, err)
-	wait.Until(t, "the rights are replayed", func() bool { return store.CheckRights(t.Context()) == nil })
+	wait.Until(t, "the rights are replayed", func() bool { return store.DB.CheckRights(t.Context()) == nil })
 }

@@ -70,6 +70,7 @@ func (c Config) withDefaults() Config {
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
+
 	var errs []error
 	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"FollowerURL", c.FollowerURL}} {
 		if err := sqldb.CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
@@ -79,25 +80,28 @@ func (c Config) Validate() error {
 	if err := c.Schema.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("schema: %w", err))
 	}
+
 	return errors.Join(append(errs, c.Timeouts.Validate())...)
 }
 
 // Store serves reactions and counts. It is safe for concurrent use, and commits writes only while Run runs.
 type Store struct {
-	*sqldb.DB
-	schema.Manager
-	*counts.Reader
+	// DB holds the connections. Jobs run their own statements on it.
+	DB *sqldb.DB
+	// Schema migrates the tables, and reads and changes the topology.
+	Schema schema.Manager
 
+	counts      *counts.Reader
 	runner      *txn.Runner
 	committer   *groupcommit.Committer
 	workers     int
 	adminLogins chan struct{} // semaphore that limits the connections that SetVideoState opens at once
 
-	sharedReads int // concurrent statements of one readQueue: half of the read connections, so that count reads find one
+	sharedReads int // the most concurrent statements of one readQueue
 	queuesMu    sync.Mutex
 	queues      map[regionSet]*readQueue // guarded by queuesMu
 
-	primaryCounts, followerCounts *readQueue // read counts after a recent reaction
+	primaryCounts, followerCounts *readQueue // read a video's counts together with a user's recent reaction
 }
 
 // adminLogins limits how many connections acquireAdmin opens concurrently.
@@ -110,9 +114,18 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
 	cfg = cfg.withDefaults()
+
 	db, err := sqldb.Open(ctx, sqldb.Config{
-		URL: cfg.URL, FollowerURL: cfg.FollowerURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
-		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log, Tracer: cfg.Tracer,
+		URL:             cfg.URL,
+		FollowerURL:     cfg.FollowerURL,
+		Schema:          cfg.Schema,
+		ReadOnly:        cfg.ReadOnly,
+		MaxClockOffset:  cfg.MaxClockOffset,
+		ReadConnections: cfg.ReadConnections,
+		Timeouts:        cfg.Timeouts,
+		Registerer:      cfg.Registerer,
+		Log:             cfg.Log,
+		Tracer:          cfg.Tracer,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)
@@ -121,17 +134,36 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.Committer.BatchLimit = db.BatchLimit(ctx, cfg.Committer.BatchLimit)
 	runner := txn.NewRunner(db, cfg.Committer.KeyLifetime, cfg.Committer.ColdSlot, cfg.Registerer)
 	s := &Store{
-		DB: db, Manager: schema.Manager{DB: db}, Reader: counts.NewReader(db, cfg.Registerer), runner: runner,
-		committer: groupcommit.New(cfg.Committer, db, runner, cfg.Registerer), workers: cfg.Committer.Workers, adminLogins: make(chan struct{}, adminLogins),
-		sharedReads: max(1, cfg.ReadConnections/2), queues: map[regionSet]*readQueue{},
+		DB:          db,
+		Schema:      schema.Manager{DB: db},
+		counts:      counts.NewReader(db, cfg.Registerer),
+		runner:      runner,
+		committer:   groupcommit.New(cfg.Committer, db, runner, cfg.Registerer),
+		workers:     cfg.Committer.Workers,
+		adminLogins: make(chan struct{}, adminLogins),
+		sharedReads: max(1, cfg.ReadConnections/2), // leaves half of the connections to count reads
+		queues:      map[regionSet]*readQueue{},
 	}
-	countReads := max(1, s.sharedReads/2) // few pages follow a recent reaction
-	s.primaryCounts, s.followerCounts = newReadQueue(countReads, s.queryPrimaryCounts), newReadQueue(countReads, s.queryFollowerCounts)
+
+	countReads := max(1, s.sharedReads/2) // few reads come just after the user's own reaction
+	s.primaryCounts = newReadQueue(countReads, s.queryPrimaryCounts)
+	s.followerCounts = newReadQueue(countReads, s.queryFollowerCounts)
+
 	return s, nil
 }
+
+// Close closes all connections. It waits until connections in use are released.
+func (s *Store) Close() { s.DB.Close() }
+
+// Now reads the database's clock.
+func (s *Store) Now(ctx context.Context) (time.Time, error) { return s.DB.Now(ctx) }
+
+// Identity returns a value that changes whenever the database may have lost writes, as in a restore.
+func (s *Store) Identity() string { return s.DB.Identity() }
 
 // Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains the accepted
 // writes, and returns nil. It returns an error if the context finish ends before those writes are committed.
@@ -140,9 +172,11 @@ func (s *Store) Run(ctx, finish context.Context) error {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	defer stop()
-	for _, loop := range s.Loops {
+
+	for _, loop := range s.DB.Loops {
 		loops.Go(func() { loop(background) })
 	}
+
 	return s.committer.Run(ctx, finish)
 }
 

@@ -33,7 +33,7 @@ func (p *progressRecorder) Begin(step schema.Step) {
 
 func planFor(t *testing.T, s *sqlstore.Store, want schema.Target) schema.Plan {
 	t.Helper()
-	layout, err := s.Layout(t.Context())
+	layout, err := s.Schema.Layout(t.Context())
 	require.NoError(t, err)
 	plan, err := layout.Plan(want)
 	require.NoError(t, err)
@@ -44,26 +44,26 @@ func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
 	t.Parallel()
 	at := storagetest.URL(t)
 	s := storagetest.Open(t, at)
-	before, err := s.Topology(t.Context())
+	before, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	eu := schema.Target{Served: schema.Rebalance(before.Regions, []string{"eu"})}
 	us := schema.Target{Served: schema.Rebalance(before.Regions, []string{"us"})}
 	first, second := planFor(t, s, eu), planFor(t, s, us)
 	require.Len(t, first.Steps, 1)
 
-	require.NoError(t, s.Apply(t.Context(), first, &progressRecorder{}))
-	require.ErrorIs(t, s.Apply(t.Context(), second, &progressRecorder{}), schema.ErrTopologyChanged)
-	require.ErrorIs(t, s.Apply(t.Context(), first, &progressRecorder{}), schema.ErrTopologyChanged, "the plan was already applied")
-	after, err := s.Topology(t.Context())
+	require.NoError(t, s.Schema.Apply(t.Context(), first, &progressRecorder{}))
+	require.ErrorIs(t, s.Schema.Apply(t.Context(), second, &progressRecorder{}), schema.ErrTopologyChanged)
+	require.ErrorIs(t, s.Schema.Apply(t.Context(), first, &progressRecorder{}), schema.ErrTopologyChanged, "the plan was already applied")
+	after, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, after.Epoch)
 	require.Equal(t, eu.Served, after.Regions)
 	require.Equal(t, before.Origin, after.Origin)
 
-	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
+	require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
 	require.Empty(t, planFor(t, s, us).Steps)
-	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a migration leaves the topology as it is")
-	after, err = s.Topology(t.Context())
+	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a migration leaves the topology as it is")
+	after, err = s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 3, after.Epoch)
 	require.Equal(t, us.Served, after.Regions)
@@ -82,14 +82,14 @@ func TestConcurrentApplyHasOneWinner(t *testing.T) {
 	g, ctx := errgroup.WithContext(t.Context())
 	for i, plan := range plans {
 		g.Go(func() error {
-			if err := s.Apply(ctx, plan, &progressRecorder{}); err == nil {
+			if err := s.Schema.Apply(ctx, plan, &progressRecorder{}); err == nil {
 				won.Store(i, true)
 			}
 			return nil
 		})
 	}
 	require.NoError(t, g.Wait())
-	topology, err := s.Topology(t.Context())
+	topology, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, topology.Epoch)
 	winners := 0
@@ -107,10 +107,10 @@ func TestKnownRegionsIncludesRemovedRegions(t *testing.T) {
 	s := storagetest.Open(t, storagetest.URL(t))
 	requireKnown(t, s, "ap", "eu", "us")
 	for _, regions := range [][]string{{"sa", "us"}, {"us"}} {
-		topology, err := s.Topology(t.Context())
+		topology, err := s.Schema.Topology(t.Context())
 		require.NoError(t, err)
 		served := schema.Rebalance(topology.Regions, regions)
-		require.NoError(t, s.Apply(t.Context(), planFor(t, s, schema.Target{Served: served}), &progressRecorder{}))
+		require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, schema.Target{Served: served}), &progressRecorder{}))
 		requireKnown(t, s, "ap", "eu", "sa", "us")
 	}
 }

@@ -188,7 +188,7 @@ func TestSetVideoStateWithoutDatabaseIsUnavailable(t *testing.T) {
 	proxy, proxied := startProxy(t, url)
 	s := storagetest.Open(t, proxied)
 	proxy.Arm(pgproxy.Refuse())
-	s.Admin.Reset()
+	s.DB.Admin.Reset()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond) // SetVideoState retries until ctx ends
 	defer cancel()
 	_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)

@@ -50,12 +50,12 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
 
 	batch := &pgx.Batch{}
-	batch.Queue(s.SQL.Traits.Begin)
-	batch.Queue(s.SQL.Text("insert_video"), video, state)
-	batch.Queue(s.SQL.Text("lock_video"), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
-	batch.Queue(s.SQL.Text("update_video"), video, state)
+	batch.Queue(s.DB.SQL.Traits.Begin)
+	batch.Queue(s.DB.SQL.Text("insert_video"), video, state)
+	batch.Queue(s.DB.SQL.Text("lock_video"), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
+	batch.Queue(s.DB.SQL.Text("update_video"), video, state)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
-	s.SQL.Traits.QueueClock(batch, &change.CommittedAt)
+	s.DB.SQL.Traits.QueueClock(batch, &change.CommittedAt)
 
 	if err := s.sendTransaction(ctx, batch); err != nil {
 		return storage.VideoChange{}, err
@@ -71,8 +71,8 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 // ListVideoStates returns up to limit records, ordered by video id. The first record has the id
 // from, or the next higher id. The read is strong.
 func (s *Store) ListVideoStates(ctx context.Context, from storage.VideoID, limit int) ([]storage.VideoRecord, error) {
-	return sqldb.RetryRead(ctx, s.Reads, func() ([]storage.VideoRecord, error) {
-		return sqldb.Collect(ctx, s.Read, pgx.RowToStructByPos[storage.VideoRecord], "lists_video_states", from, limit)
+	return sqldb.RetryRead(ctx, s.DB.Reads, func() ([]storage.VideoRecord, error) {
+		return sqldb.Collect(ctx, s.DB.Read, pgx.RowToStructByPos[storage.VideoRecord], "lists_video_states", from, limit)
 	})
 }
 
@@ -82,8 +82,8 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
 
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(s.SQL.Traits.BarrierConns)
-	for slots := range slices.Chunk(all, s.SQL.Traits.BarrierSlots) {
+	group.SetLimit(s.DB.SQL.Traits.BarrierConns)
+	for slots := range slices.Chunk(all, s.DB.SQL.Traits.BarrierSlots) {
 		group.Go(func() error {
 			_, err := retryIdempotent(ctx, func() (struct{}, error) { return struct{}{}, s.lockAndReleaseHeads(ctx, slots) })
 			return err
@@ -100,13 +100,13 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 // write locks first. CockroachDB can lose a lock, so there the function also updates the heads.
 // Then a write that has lost its lock cannot commit afterwards.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
-	texts, placement := s.SQL.ForSlots(slots...)
+	texts, placement := s.DB.SQL.ForSlots(slots...)
 
 	locked := 0
 	batch := &pgx.Batch{}
-	batch.Queue(s.SQL.Traits.Begin)
+	batch.Queue(s.DB.SQL.Traits.Begin)
 	batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, nil, nil, nil))
-	if s.SQL.Traits.MayLoseLocks {
+	if s.DB.SQL.Traits.MayLoseLocks {
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
@@ -117,7 +117,7 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	}
 
 	if sqldb.IsStalePlacement(err) {
-		invalidated := s.SQL.Invalidate(placement)
+		invalidated := s.DB.SQL.Invalidate(placement)
 		if invalidated {
 			return &stalePlacementError{err}
 		}
@@ -134,16 +134,16 @@ func (e *stalePlacementError) Error() string { return e.cause.Error() }
 
 // sendTransaction runs a whole transaction in one round trip on an admin connection.
 func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, s.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.DB.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
 
 	conn, err := s.acquireAdmin(ctx)
 	if err != nil {
 		return &notReachedError{err}
 	}
-	defer s.Release(ctx, conn)
+	defer s.DB.Release(ctx, conn)
 
-	s.Primary.Queue(batch, new(string))
+	s.DB.Primary.Queue(batch, new(string))
 	return sqldb.Send(ctx, conn, batch)
 }
 
@@ -154,7 +154,7 @@ func (s *Store) acquireAdmin(ctx context.Context) (*pgxpool.Conn, error) {
 	select {
 	case s.adminLogins <- struct{}{}:
 		defer func() { <-s.adminLogins }()
-		return s.Acquire(ctx, s.Admin)
+		return s.DB.Acquire(ctx, s.DB.Admin)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -138,7 +138,7 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
 	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })
-	all, err := statements.List(db.store.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")
+	all, err := statements.List(db.store.DB.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")
 	require.NoError(t, err)
 	for _, s := range all {
 		if s.MostRows != "" && !slices.Contains(s.Indexes, "none") {
@@ -168,7 +168,7 @@ func (db bigDatabase) ok(_ any, err error) {
 func (db bigDatabase) send(name string, args ...any) {
 	db.Helper()
 	if s, ok := db.declared[name]; ok { // some statements exist for one database only
-		db.ok(db.store.Admin.Exec(db.Context(), s.SQL, args...))
+		db.ok(db.store.DB.Admin.Exec(db.Context(), s.SQL, args...))
 	}
 }
 
@@ -177,7 +177,7 @@ func (db bigDatabase) without(name, condition string, args ...any) string {
 	s := db.declared[name]
 	s.Name, s.SQL = "broken_"+name, strings.Replace(s.SQL, condition, "", 1)
 	db.checker.statements.Store(s.SQL, s)
-	db.ok(db.store.Admin.Exec(db.Context(), s.SQL, args...))
+	db.ok(db.store.DB.Admin.Exec(db.Context(), s.SQL, args...))
 	_, problems := db.results()
 	return problems[s.Name]
 }
@@ -271,7 +271,7 @@ func (db bigDatabase) eraseAndImport() {
 
 // sendRareStatements sends the statements of a node's start, of failures and of follower reads.
 func (db bigDatabase) sendRareStatements() {
-	db.ok(db.store.Topology(db.Context()))
+	db.ok(db.store.Schema.Topology(db.Context()))
 	db.ok(db.store.KnownRegions(db.Context()))
 	db.ok(db.store.NextIncarnation(db.Context(), "eu-1"))
 	db.ok(db.store.NextIncarnation(db.Context(), "eu-1"))

@@ -63,7 +63,7 @@ func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) stor
 // transaction, whereas projection.SetMode needs one for each slot.
 func CountAsynchronously(tb testing.TB, store *sqlstore.Store) {
 	tb.Helper()
-	require.NoError(tb, store.Transact(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
+	require.NoError(tb, store.DB.Transact(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
 		const firstOffset = 1
 		for _, slot := range storage.AllSlots() {
 			tx.Queue("projection_set_mode", slot, true, firstOffset)

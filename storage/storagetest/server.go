@@ -166,7 +166,7 @@ func migrate(ctx context.Context, url string) error {
 	}
 	defer store.Close()
 
-	return store.Migrate(ctx, schema.Spec{Homes: Regions()})
+	return store.Schema.Migrate(ctx, schema.Spec{Homes: Regions()})
 }
 
 // copyTemplate creates a test database with Likewise's tables. On PostgreSQL it copies a template database.

@@ -42,7 +42,7 @@ func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, fo
 
 // listCounts returns the counts of the videos that follow a video. Only the last page is empty.
 func listCounts(ctx context.Context, store *sqlstore.Store, after storage.VideoID) ([]videoCounts, error) {
-	page, err := sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
+	page, err := sqldb.Collect(ctx, store.DB.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
 
 	// The statement's limit may cut off shards of the last video, so the next page reads that video again.
 	// The first video is always complete: a video has at most 256 shards.

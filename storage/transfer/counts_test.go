@@ -111,7 +111,7 @@ func TestCountsViewGuideQueriesRun(t *testing.T) {
 
 	storagetest.Write(t, site.store, "20", "ann", storage.Like)
 	storagetest.Exec(t, site.conn, "BEGIN;"+site.refresh)
-	require.NoError(t, site.store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a running refresh must not block a migration")
+	require.NoError(t, site.store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a running refresh must not block a migration")
 	storagetest.Exec(t, site.conn, "COMMIT")
 	requireFirstRow([]any{"post 20", int64(61)}, site.mostLiked)
 }

@@ -260,7 +260,7 @@ func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(W
 // a region share a video's counter shard. Each region is therefore one group, so that the import's
 // transactions do not wait for each other's locks. If the regions are unknown, all slots are one group.
 func (r *run) chooseGroups(ctx context.Context) {
-	if !r.Store.SQL.Traits.OneSlot {
+	if !r.Store.DB.SQL.Traits.OneSlot {
 		r.batchSlots = groupSlots
 		for slot := range r.groupOf {
 			r.groupOf[slot] = storage.Slot(slot) / groupSlots
@@ -269,8 +269,8 @@ func (r *run) chooseGroups(ctx context.Context) {
 	}
 
 	r.batchSlots = 1
-	r.Store.LoadPlacement(ctx)
-	if _, placement := r.Store.SQL.ForSlots(0); placement != nil {
+	r.Store.DB.LoadPlacement(ctx)
+	if _, placement := r.Store.DB.SQL.ForSlots(0); placement != nil {
 		for slot := range r.groupOf {
 			r.groupOf[slot] = placement.LowestSlot(storage.Slot(slot))
 		}

@@ -48,7 +48,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 	r.identity = r.Store.Identity()
 
 	var finished bool
-	err = r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+	err = r.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error {
 			return row.Scan(&r.started, &r.lastLine, &finished, &r.now)
 		})
@@ -82,7 +82,7 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 		return nil
 	}
 
-	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+	return r.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := r.checkIdentity(ctx, tx); err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (r *run) importStates(ctx context.Context) error {
 // lines is empty, because an interrupted import may have stored the states without waiting.
 func insertStates(ctx context.Context, store *sqlstore.Store, lines []stateLine) error {
 	for part := range slices.Chunk(lines, statesPerStatement) {
-		err := store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+		err := store.DB.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Queue("transfer_insert_states",
 				sqldb.Column(part, func(l stateLine) storage.VideoID { return l.video }),
 				sqldb.Column(part, func(l stateLine) storage.VideoState { return l.state }))
@@ -114,7 +114,7 @@ func readStates(ctx context.Context, store *sqlstore.Store, videos []storage.Vid
 
 	states := map[storage.VideoID]storage.VideoState{}
 	for part := range slices.Chunk(videos, statesPerStatement) {
-		records, err := sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[record], "read_videos", part)
+		records, err := sqldb.Collect(ctx, store.DB.Read, pgx.RowToStructByPos[record], "read_videos", part)
 		if err != nil {
 			return nil, err
 		}

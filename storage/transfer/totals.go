@@ -111,7 +111,7 @@ func (im Importer) ImportTotals(ctx context.Context, file io.ReaderAt, announce 
 	if err := r.writeTotals(ctx, videos, plan.Add+plan.Remove); err != nil {
 		return r.Summary, err
 	}
-	return r.Summary, r.Store.Transact(ctx, r.checkIdentity)
+	return r.Summary, r.Store.DB.Transact(ctx, r.checkIdentity)
 }
 
 // readTotals returns the valid lines of a file, and rejects the other lines.
@@ -189,7 +189,7 @@ func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPl
 
 	err := sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		first := storage.MadeUpUser("")
-		return sqldb.Collect(ctx, r.Store.Read, pgx.RowToStructByPos[sqlstore.ListEntry], "transfer_list_made_up",
+		return sqldb.Collect(ctx, r.Store.DB.Read, pgx.RowToStructByPos[sqlstore.ListEntry], "transfer_list_made_up",
 			cmp.Or(after.User, first), after.UpdatedAt, after.Video, first+"~") // "~" sorts after every name
 	}, func(e sqlstore.ListEntry) error {
 		user, ok := parseMadeUpUser(storage.DecodeUserID(e.User))

@@ -99,7 +99,7 @@ func runStaleTopology(s *runner.ScenarioContext) {
 // nodes adopt it. Healing restores the old home regions, and waits until all nodes adopt them.
 func moveSlots(s *runner.ScenarioContext, nodes []*cluster.Node, newHome func(slot int, home string) string) runner.Fault {
 	store := s.OpenStore()
-	before, err := store.Topology(s.T.Context())
+	before, err := store.Schema.Topology(s.T.Context())
 	require.NoError(s.T, err)
 	moved := before.Regions
 	for slot, home := range before.Regions {
@@ -127,7 +127,7 @@ func moveSlots(s *runner.ScenarioContext, nodes []*cluster.Node, newHome func(sl
 
 // applyTopology stores the home regions of all slots, and returns the new epoch. It notifies no node.
 func applyTopology(ctx context.Context, store *sqlstore.Store, homes storage.SlotRegions) (epoch int64, err error) {
-	layout, err := store.Layout(ctx)
+	layout, err := store.Schema.Layout(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -135,10 +135,10 @@ func applyTopology(ctx context.Context, store *sqlstore.Store, homes storage.Slo
 	if err != nil {
 		return 0, err
 	}
-	if err := store.Apply(ctx, plan, noProgress{}); err != nil {
+	if err := store.Schema.Apply(ctx, plan, noProgress{}); err != nil {
 		return 0, err
 	}
-	topology, err := store.Topology(ctx)
+	topology, err := store.Schema.Topology(ctx)
 	return topology.Epoch, err
 }
 

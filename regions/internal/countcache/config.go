@@ -17,7 +17,7 @@ type Config struct {
 	RefreshAfter time.Duration `name:"counts-refresh" default:"300ms" placeholder:"DURATION" group:"Counts:" help:"Reload a cached count in the background when a client reads it at this age."`
 
 	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
-	// PostgreSQL; see sqlstore.Store.MaxAge.
+	// PostgreSQL; see sqldb.DB.MaxAge.
 	MaxAge time.Duration `name:"counts-max-age" placeholder:"DURATION" group:"Counts:" help:"Serve cached counts up to this age, unless the client sets an age. Default: 2s on PostgreSQL, 6s on CockroachDB."`
 
 	// MaxStale is the maximum age of the counts that a call returns when no source has fresh counts. It does not

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -57,32 +56,10 @@ func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	return r
 }
 
-// CountShards reads the counter shards of a video and their as-of. The cost does not
-// depend on the number of reactions. If no follower is configured, it reads from the
-// primary: see CountShards.Source. If the follower is unusable, it returns a
-// FollowerError, and the caller may retry with Primary.
-func (r *Reader) CountShards(ctx context.Context, source storage.Source, video storage.VideoID) (storage.CountShards, error) {
-	counts, err := r.readCounts(ctx, source, []storage.VideoID{video})
-	if err != nil {
-		return storage.CountShards{}, fmt.Errorf("read counts of %q: %w", video, err)
-	}
-	return counts[0], nil
-}
-
-// CountShardsOf reads the counter shards of many videos, each as CountShards
-// does, in one snapshot and in the order of videos, which must be distinct.
-func (r *Reader) CountShardsOf(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
-	counts, err := r.readCounts(ctx, source, videos)
-	if err != nil {
-		return nil, fmt.Errorf("read counts of %d videos: %w", len(videos), err)
-	}
-	return counts, nil
-}
-
-// readCounts reads counts from one source. On the primary, the as-of is now(). The database
+// Read reads counts from one source. On the primary, the as-of is now(). The database
 // reads its clock first and takes the snapshot second. So the counts include every write
 // acknowledged before the as-of.
-func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+func (r *Reader) Read(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	if len(videos) == 0 {
 		return nil, nil
 	}

@@ -106,7 +106,7 @@ func (c *Reconcile) listVideos(ctx context.Context, std cli.Streams, store *sqls
 	defer bar.Clear()
 
 	for after := c.After; ; after = videos[len(videos)-1] {
-		page, err := store.ListVideos(ctx, slots, after, pageSize)
+		page, err := store.DB.ListVideos(ctx, slots, after, pageSize)
 		if err != nil || len(page) == 0 {
 			return videos, explain(ctx, err)
 		}

@@ -51,7 +51,7 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 	}
 	defer store.Close()
 
-	plan, err := store.PlanRestore(ctx, contents.String())
+	plan, err := store.Schema.PlanRestore(ctx, contents.String())
 	if foreign, ok := errors.AsType[*schema.ForeignTableError](err); ok {
 		return fmt.Errorf("%w: correct --schema, or drop the table if it is a damaged table of Likewise", foreign)
 	}
@@ -92,7 +92,7 @@ func (c *Restore) apply(ctx context.Context, store *sqlstore.Store, plan schema.
 		_ = output.CloseWithError(err)
 	})
 
-	return store.Restore(ctx, plan, script)
+	return store.Schema.Restore(ctx, plan, script)
 }
 
 func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer, flags ...string) error {

@@ -42,7 +42,7 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 		return nil, ExplainDatabase("database-url", err)
 	}
 
-	if err := store.CheckVersion(ctx); err != nil {
+	if err := store.Schema.CheckVersion(ctx); err != nil {
 		store.Close()
 		return nil, ExplainDatabase("database-url", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // ReadTopology reads the database's topology, and converts it to the type of package routing.
 func ReadTopology(ctx context.Context, store *sqlstore.Store) (routing.Topology, error) {
-	stored, err := store.Topology(ctx)
+	stored, err := store.Schema.Topology(ctx)
 	if err != nil {
 		return routing.Topology{}, err
 	}

@@ -38,7 +38,7 @@ type user struct {
 
 // setup describes the demo to a page that has just loaded. setup calls no node, so it also works during a fault.
 func (l *lab) setup(ctx context.Context, _ struct{}) (setup, error) {
-	topology, err := l.Store.Topology(ctx)
+	topology, err := l.Store.Schema.Topology(ctx)
 	if err != nil {
 		return setup{}, err
 	}

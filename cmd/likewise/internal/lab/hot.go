@@ -72,7 +72,7 @@ func (l *lab) measure(ctx context.Context, req measureRequest) (measurement, err
 	if open == nil || req.Clients < 1 || req.Clients > maxClients || req.Share < 0 || req.Share > 100 {
 		return measurement{}, fmt.Errorf("%w: want a known design, 1 to %d clients and a share of 0 to 100", errInvalid, maxClients)
 	}
-	if l.Store.Dialect() != sqldb.PostgreSQL {
+	if l.Store.DB.Dialect() != sqldb.PostgreSQL {
 		return measurement{}, errors.New("this panel needs PostgreSQL")
 	}
 
@@ -171,7 +171,7 @@ func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, e
 		return design{}, err
 	}
 
-	err = store.Migrate(ctx, schema.Spec{Homes: storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))})
+	err = store.Schema.Migrate(ctx, schema.Spec{Homes: storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))})
 	if err == nil && mode == projection.Async {
 		err = projection.SetMode(ctx, store.DB, mode, func(int) {})
 	}

@@ -101,11 +101,11 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	}
 	defer store.Close()
 
-	if c.DB != "" && c.DB != string(store.Dialect()) {
-		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.Dialect())
+	if c.DB != "" && c.DB != string(store.DB.Dialect()) {
+		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.DB.Dialect())
 	}
 
-	isNew := errors.Is(store.CheckVersion(ctx), sqldb.ErrNoSchema)
+	isNew := errors.Is(store.Schema.CheckVersion(ctx), sqldb.ErrNoSchema)
 	bar := cli.NewProgress(std, "migrating", -1)
 	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
 	bar.Clear()
@@ -138,19 +138,19 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 
 func migrateAndListNewRoles(ctx context.Context, store *sqlstore.Store, spec schema.Spec) ([]string, error) {
 	if !spec.Roles {
-		return nil, store.Migrate(ctx, spec)
+		return nil, store.Schema.Migrate(ctx, spec)
 	}
 
-	before, err := store.Roles(ctx)
+	before, err := store.Schema.Roles(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := store.Migrate(ctx, spec); err != nil {
+	if err := store.Schema.Migrate(ctx, spec); err != nil {
 		return nil, err
 	}
 
-	after, err := store.Roles(ctx)
+	after, err := store.Schema.Roles(ctx)
 	return slices.DeleteFunc(after, func(role string) bool { return slices.Contains(before, role) }), err
 }
 

@@ -105,7 +105,7 @@ func (n *node) openStore(ctx context.Context) (err error) {
 	}
 
 	counts := &n.cfg.Server.Counts
-	counts.MaxAge = cmp.Or(counts.MaxAge, n.store.MaxAge())
+	counts.MaxAge = cmp.Or(counts.MaxAge, n.store.DB.MaxAge())
 	if err := counts.Validate(); err != nil { // the database's default may exceed --counts-max-stale
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
@@ -136,7 +136,7 @@ func (n *node) openSingle(ctx context.Context) error {
 			"correct --region or --database-url, or add --join", regionList(topology), self.Region)
 	}
 
-	if err := n.store.CheckRights(ctx); err != nil {
+	if err := n.store.DB.CheckRights(ctx); err != nil {
 		return err
 	}
 
@@ -153,7 +153,7 @@ func (n *node) openSingle(ctx context.Context) error {
 // migrateIfNeeded migrates only a schema that is missing or too old. So the node of a current schema needs no right to
 // create tables.
 func (n *node) migrateIfNeeded(ctx context.Context) error {
-	versionErr := n.store.CheckVersion(ctx)
+	versionErr := n.store.Schema.CheckVersion(ctx)
 	tooOld := errors.Is(versionErr, schema.ErrSchemaTooOld)
 	if !tooOld && !errors.Is(versionErr, sqldb.ErrNoSchema) {
 		return versionErr
@@ -164,7 +164,7 @@ func (n *node) migrateIfNeeded(ctx context.Context) error {
 		return err
 	}
 
-	err = n.store.Migrate(ctx, schema.Spec{Homes: homes})
+	err = n.store.Schema.Migrate(ctx, schema.Spec{Homes: homes})
 	if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok && refused.Reason == sqldb.ReasonNoRights && tooOld {
 		return versionErr // tells the operator to run migrate
 	}
@@ -173,10 +173,10 @@ func (n *node) migrateIfNeeded(ctx context.Context) error {
 }
 
 func (n *node) openGossip(ctx context.Context) (err error) {
-	if err := n.store.CheckVersion(ctx); err != nil {
+	if err := n.store.Schema.CheckVersion(ctx); err != nil {
 		return err
 	}
-	if err := n.store.CheckRights(ctx); err != nil {
+	if err := n.store.DB.CheckRights(ctx); err != nil {
 		return err
 	}
 
@@ -243,8 +243,8 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		Eraser:      n.eraser(),
 		Reconciler:  n.reconciler(),
 		Routes:      n.routes,
-		Clock:       n.store.Clock(),
-		Outage:      n.store.Outage,
+		Clock:       n.store.DB.Clock(),
+		Outage:      n.store.DB.Outage,
 		Log:         n.log,
 		Registerer:  n.registry,
 		Gatherer:    n.registry,

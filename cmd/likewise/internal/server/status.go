@@ -162,11 +162,11 @@ func printDatabase(w io.Writer, db status.Database) {
 
 // describeDatabase reads the lags from the tables and not from the jobs' metrics, because a stopped job updates no metric.
 func (n *node) describeDatabase(ctx context.Context) status.Database {
-	db := status.Database{Kind: string(n.store.Dialect())}
+	db := status.Database{Kind: string(n.store.DB.Dialect())}
 
 	var reads errgroup.Group
 	reads.Go(func() error {
-		version, err := n.store.Version(ctx)
+		version, err := n.store.Schema.Version(ctx)
 		db.SchemaVersion = version.Number
 		return err
 	})

@@ -59,7 +59,7 @@ func (*topologyShow) Help() string { return "Example:\n  likewise topology show 
 // Run prints the epoch, and each region's slots in the form that --serve takes.
 func (c *topologyShow) Run(ctx context.Context, std cli.Streams) error {
 	return c.withStore(ctx, sqlstore.Config{ReadOnly: true}, func(store *sqlstore.Store) error {
-		topology, err := store.Topology(ctx)
+		topology, err := store.Schema.Topology(ctx)
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (f *targetFlags) assign(served storage.SlotRegions) (storage.SlotRegions, e
 
 // plan reads the database's layout, and returns the steps that remain to reach the target.
 func (f *targetFlags) plan(ctx context.Context, store *sqlstore.Store) (layout schema.Layout, plan schema.Plan, err error) {
-	if layout, err = store.Layout(ctx); err != nil {
+	if layout, err = store.Schema.Layout(ctx); err != nil {
 		return layout, plan, err
 	}
 
@@ -320,7 +320,7 @@ func (c *topologyApply) Run(ctx context.Context, std cli.Streams) error {
 		layout, plan, err := c.plan(ctx, store)
 		if err == nil && c.Yes && plan.HasDDL() && layout.RunningChanges != "" {
 			// An earlier apply may have started the running schema changes. So wait for them, and plan again.
-			if err = store.Await(ctx, &stepPrinter{out: std.Err}); err == nil {
+			if err = store.Schema.Await(ctx, &stepPrinter{out: std.Err}); err == nil {
 				layout, plan, err = c.plan(ctx, store)
 			}
 		}
@@ -335,7 +335,7 @@ func (c *topologyApply) Run(ctx context.Context, std cli.Streams) error {
 			return errors.Join(printErr, usageErrorf("yes", "is missing, so nothing was changed: add it to apply this plan"))
 		}
 
-		if err := store.Apply(ctx, plan, &stepPrinter{out: std.Err, total: len(plan.Steps)}); err != nil {
+		if err := store.Schema.Apply(ctx, plan, &stepPrinter{out: std.Err, total: len(plan.Steps)}); err != nil {
 			return c.explain(fmt.Errorf("%w; run the command again to continue", err))
 		}
 
