@@ -23,7 +23,6 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqlstore"
 )
 
 // record is a row of the table erasures.
@@ -56,16 +55,16 @@ func (r record) result() Result {
 	return result
 }
 
-func readRecords(ctx context.Context, store *sqlstore.Store, statement string, args ...any) ([]record, error) {
-	return sqldb.Collect(ctx, store.DB.Transact, pgx.RowToStructByPos[record], statement, args...)
+func readRecords(ctx context.Context, db *sqldb.DB, statement string, args ...any) ([]record, error) {
+	return sqldb.Collect(ctx, db.Transact, pgx.RowToStructByPos[record], statement, args...)
 }
 
 // hashKey is the secret with which the ids of erased users are hashed. The table erasure_key stores
 // it.
 type hashKey string
 
-func readKey(ctx context.Context, store *sqlstore.Store) (key hashKey, now time.Time, err error) {
-	err = store.DB.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+func readKey(ctx context.Context, db *sqldb.DB) (key hashKey, now time.Time, err error) {
+	err = db.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("erasure_read_key").QueryRow(func(row pgx.Row) error { return row.Scan(&key, &now) })
 		return nil
 	})
@@ -83,17 +82,17 @@ func (k hashKey) id() string { return k.hash("")[:8] }
 
 // Request stores a request to undo all reactions of a user, whatever their time. Repeating it is safe. It passes a
 // receipt to log before the commit, so an operator can repeat every erasure from the application log after a restore.
-func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
-	receipt, _, err := request(ctx, store, user, 0, log)
+func Request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (Receipt, error) {
+	receipt, _, err := request(ctx, db, user, 0, log)
 	return receipt, err
 }
 
 // request stores an erasure that the Job leaves alone for the given delay. An incomplete erasure of the same
 // user keeps its earlier due time, so that a user cannot postpone an operator's erasure.
 func request(
-	ctx context.Context, store *sqlstore.Store, user storage.UserID, delay time.Duration, log func(Receipt),
+	ctx context.Context, db *sqldb.DB, user storage.UserID, delay time.Duration, log func(Receipt),
 ) (Receipt, record, error) {
-	key, now, err := readKey(ctx, store)
+	key, now, err := readKey(ctx, db)
 	if err != nil {
 		return Receipt{}, record{}, err
 	}
@@ -101,7 +100,7 @@ func request(
 	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
 	log(receipt)
 
-	stored, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, true, now, delay.Seconds())
+	stored, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, true, now, delay.Seconds())
 	if err != nil {
 		return receipt, record{}, errors.Join(storage.ErrOutcomeUnknown, err)
 	}
@@ -109,25 +108,25 @@ func request(
 }
 
 // Restart runs a user's stored erasure again, for the reactions from before its cutoff.
-func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) error {
-	key, _, err := readKey(ctx, store)
+func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
+	key, _, err := readKey(ctx, db)
 	if err != nil {
 		return err
 	}
-	return requestAgain(ctx, store, Receipt{hash: key.hash(user)}, user)
+	return requestAgain(ctx, db, Receipt{hash: key.hash(user)}, user)
 }
 
 // requestAgain stores a request to undo a user's reactions from before the cutoff. An empty user means that the database
 // holds no data of that user. The erasure is then complete, and only keeps imports from bringing the reactions back.
-func requestAgain(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
-	_, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, false, receipt.Cutoff, 0.0)
+func requestAgain(ctx context.Context, db *sqldb.DB, receipt Receipt, user storage.UserID) error {
+	_, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, false, receipt.Cutoff, 0.0)
 	return err
 }
 
 // Progress returns how many of the given erasures are incomplete. If none is, last is the result of the
 // erasure whose user id stays longest.
-func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (incomplete int, last Result, err error) {
-	records, err := readRecords(ctx, store, "erasure_read", sqldb.Column(receipts, func(r Receipt) string { return r.hash }))
+func Progress(ctx context.Context, db *sqldb.DB, receipts []Receipt) (incomplete int, last Result, err error) {
+	records, err := readRecords(ctx, db, "erasure_read", sqldb.Column(receipts, func(r Receipt) string { return r.hash }))
 	if err != nil {
 		return 0, Result{}, err
 	}
@@ -147,12 +146,12 @@ func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (i
 }
 
 // Cutoffs returns the time of the last erasure for each of the users who has one.
-func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID) (map[storage.UserID]time.Time, error) {
-	if found, err := readRecords(ctx, store, "erasure_find_any"); len(found) == 0 {
+func Cutoffs(ctx context.Context, db *sqldb.DB, users []storage.UserID) (map[storage.UserID]time.Time, error) {
+	if found, err := readRecords(ctx, db, "erasure_find_any"); len(found) == 0 {
 		return nil, err // if no user was ever erased, the ids need no hashing
 	}
 
-	key, _, err := readKey(ctx, store)
+	key, _, err := readKey(ctx, db)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +160,7 @@ func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID)
 		byHash[key.hash(user)] = user
 	}
 
-	records, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(byHash)))
+	records, err := readRecords(ctx, db, "erasure_read", slices.Collect(maps.Keys(byHash)))
 	if err != nil {
 		return nil, err
 	}

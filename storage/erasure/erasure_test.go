@@ -64,7 +64,7 @@ func (db database) like(user string, videos int) {
 }
 
 func (db database) request(user storage.UserID) Receipt {
-	receipt, err := Request(db.Context(), db.store, user, func(Receipt) {})
+	receipt, err := Request(db.Context(), db.store.DB, user, func(Receipt) {})
 	require.NoError(db, err)
 	return receipt
 }
@@ -77,7 +77,7 @@ func (db database) erase(keep time.Duration) Result {
 
 func (db database) await(receipts ...Receipt) {
 	wait.Within(db, storagetest.JobTimeout(), "the erasures are complete", func() bool {
-		incomplete, _, err := Progress(db.Context(), db.store, receipts)
+		incomplete, _, err := Progress(db.Context(), db.store.DB, receipts)
 		require.NoError(db, err)
 		return incomplete == 0
 	})
@@ -142,7 +142,7 @@ func TestErasureWaitsForWriteInFlight(t *testing.T) {
 func TestJobKeepsLikeAfterAnotherNodeCompletedErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	_, r, err := request(t.Context(), db.store, person, 0, func(Receipt) {})
+	_, r, err := request(t.Context(), db.store.DB, person, 0, func(Receipt) {})
 	require.NoError(t, err)
 	db.pass()
 	db.like(person, 1)
@@ -155,7 +155,7 @@ func TestJobLeavesErasureAloneUntilItIsDue(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, 1)
-	_, _, err := request(t.Context(), db.store, person, time.Hour, func(Receipt) {})
+	_, _, err := request(t.Context(), db.store.DB, person, time.Hour, func(Receipt) {})
 	require.NoError(t, err)
 	db.pass()
 	require.Equal(t, 1, db.likes())
@@ -170,7 +170,7 @@ func TestUsersRequestDoesNotPostponeOperatorsErasure(t *testing.T) {
 	db := newDatabase(t)
 	db.like(person, 1)
 	receipt := db.request(person)
-	_, _, err := request(t.Context(), db.store, person, time.Hour, func(Receipt) {})
+	_, _, err := request(t.Context(), db.store.DB, person, time.Hour, func(Receipt) {})
 	require.NoError(t, err)
 	db.pass()
 	require.Zero(t, db.likes())
@@ -184,7 +184,7 @@ func TestRestartUndoesOnlyReactionsBeforeCutoff(t *testing.T) {
 	db.erase(time.Hour)
 	db.like(person, 3)
 	storagetest.Exec(t, db.conn, "UPDATE reactions SET updated_at = '2020-01-01' WHERE video_id = 'liked-0'")
-	require.NoError(t, Restart(t.Context(), db.store, person))
+	require.NoError(t, Restart(t.Context(), db.store.DB, person))
 	db.pass()
 	require.Equal(t, 2, db.likes())
 }
@@ -237,7 +237,7 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 	}
 	storagetest.Exec(t, db.conn, `DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
 		DELETE FROM changes WHERE user_id <> 'only-changes'; DELETE FROM idempotency WHERE user_id <> 'only-idempotency'`)
-	receipts, damaged, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
+	receipts, damaged, err := ReadReceipts(t.Context(), db.store.DB, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
 	require.NoError(t, err)
 	require.Equal(t, []int{18}, damaged)
 	storagetest.AwaitSnapshot(t, db.store.DB)
@@ -254,7 +254,7 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	requestRow := func() record {
-		_, r, err := request(t.Context(), db.store, person, 0, func(Receipt) {})
+		_, r, err := request(t.Context(), db.store.DB, person, 0, func(Receipt) {})
 		require.NoError(t, err)
 		return r
 	}
@@ -269,7 +269,7 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	require.True(t, outdated.UndoAll)
 	_, err := Eraser{Store: db.store}.complete(t.Context(), second, "before a restore")
 	require.ErrorContains(t, err, "restored")
-	require.NoError(t, Restart(t.Context(), db.store, person))
+	require.NoError(t, Restart(t.Context(), db.store.DB, person))
 	restarted := complete(second)
 	require.EqualValues(t, person, restarted.User)
 	require.False(t, restarted.UndoAll, "the restarted erasure must keep the reactions after its cutoff")
@@ -288,6 +288,6 @@ func BenchmarkErasureDisturbsWrites(b *testing.B) {
 func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	require.NoError(t, requestAgain(t.Context(), db.store, db.request(person), ""))
+	require.NoError(t, requestAgain(t.Context(), db.store.DB, db.request(person), ""))
 	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = '"+person+"' AND undo_all"))
 }

@@ -13,7 +13,6 @@ import (
 	"likewise/deploy/failurelog"
 	"likewise/storage"
 	"likewise/storage/sqldb"
-	"likewise/storage/sqlstore"
 )
 
 var errOutdated = errors.New("the erasure was completed or requested again")
@@ -56,7 +55,7 @@ func (j *Job) pass(ctx context.Context) error {
 	}
 
 	store := j.eraser.Store
-	key, _, failed := readKey(ctx, store)
+	key, _, failed := readKey(ctx, store.DB)
 	if failed != nil {
 		return failed
 	}
@@ -80,7 +79,7 @@ func (j *Job) pass(ctx context.Context) error {
 // listPending returns the oldest incomplete erasures, or none while the job is inactive. It updates the metric.
 func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 	if j.active() {
-		pending, err = readRecords(ctx, j.eraser.Store, "erasure_list_pending")
+		pending, err = readRecords(ctx, j.eraser.Store.DB, "erasure_list_pending")
 	}
 
 	if len(pending) > 0 {
@@ -92,12 +91,12 @@ func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 }
 
 // Pending returns the number of incomplete erasures that are due, up to 1,000, and how long the oldest has been due.
-func Pending(ctx context.Context, store *sqlstore.Store) (int, time.Duration, error) {
-	pending, err := readRecords(ctx, store, "erasure_list_pending")
+func Pending(ctx context.Context, db *sqldb.DB) (int, time.Duration, error) {
+	pending, err := readRecords(ctx, db, "erasure_list_pending")
 	if len(pending) == 0 {
 		return 0, 0, err
 	}
-	return len(pending), max(0, store.DB.Clock().Now().Sub(pending[0].DueAt)), err
+	return len(pending), max(0, db.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
 // finish carries out one erasure. Another node may complete the erasure first, and the user may then react
@@ -108,7 +107,7 @@ func (j *Job) finish(ctx context.Context, r record, identity string) error {
 		storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 		began = time.Now()
 
-		current, err := readRecords(ctx, j.eraser.Store, "erasure_read", []string{r.Hash})
+		current, err := readRecords(ctx, j.eraser.Store.DB, "erasure_read", []string{r.Hash})
 		if len(current) == 0 || current[0].User == "" || current[0].UndoAll != r.UndoAll || !current[0].DueAt.Equal(r.DueAt) {
 			return cmp.Or(err, errOutdated)
 		}

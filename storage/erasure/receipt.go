@@ -35,8 +35,8 @@ func (r Receipt) String() string {
 // ReadReceipts searches an application log of any format for receipts, the records of user erasures. It returns each
 // user's latest receipt, and the line numbers of damaged receipts. A client can get any text logged, but does not know
 // the fingerprint of this database's key. So ReadReceipts ignores all text that lacks the fingerprint.
-func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, damaged []int, err error) {
-	key, now, err := readKey(ctx, store)
+func ReadReceipts(ctx context.Context, db *sqldb.DB, log io.Reader) (receipts []Receipt, damaged []int, err error) {
+	key, now, err := readKey(ctx, db)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,7 +63,7 @@ func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (re
 // how many of their users it found. A Receipt holds only a hash, so Repeat hashes every stored user id
 // to find the users. It calls progress for each id.
 func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, progress func()) (found int, err error) {
-	key, _, err := readKey(ctx, store)
+	key, _, err := readKey(ctx, store.DB)
 	if err != nil {
 		return 0, err
 	}
@@ -72,7 +72,7 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 	for _, receipt := range receipts {
 		lost[receipt.hash] = receipt
 	}
-	stored, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(lost)))
+	stored, err := readRecords(ctx, store.DB, "erasure_read", slices.Collect(maps.Keys(lost)))
 	if err != nil {
 		return 0, err
 	}
@@ -98,7 +98,7 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 	}
 
 	for hash, receipt := range lost {
-		if err := requestAgain(ctx, store, receipt, users[hash]); err != nil {
+		if err := requestAgain(ctx, store.DB, receipt, users[hash]); err != nil {
 			return len(users), err
 		}
 	}

@@ -33,7 +33,7 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 	if deadline, ok := ctx.Deadline(); ok {
 		delay = time.Until(deadline)
 	}
-	_, r, err := request(ctx, e.Store, user, delay, log)
+	_, r, err := request(ctx, e.Store.DB, user, delay, log)
 	if err != nil {
 		return Result{}, err
 	}

@@ -222,7 +222,7 @@ func (db bigDatabase) list() {
 	db.ok(db.store.ListByVideo(ctx, "hot", middle, 20))
 	db.ok(db.store.ListByVideo(ctx, "video-1", sqlstore.ListEntry{}, 20))
 	db.ok(db.store.ListAll(ctx, middle))
-	require.NoError(db, transfer.ExportCounts(ctx, db.store, io.Discard, "csv", func() {}))
+	require.NoError(db, transfer.ExportCounts(ctx, db.store.DB, io.Discard, "csv", func() {}))
 	db.ok(db.store.Videos(ctx, "hot", 100))
 	db.ok(db.store.ListVideoStates(ctx, "video-1", 100))
 	for _, start := range []changes.Start{changes.Oldest, changes.AtTime} {
@@ -248,11 +248,11 @@ func (db bigDatabase) reconcile() {
 
 func (db bigDatabase) eraseAndImport() {
 	ctx, eraser := db.Context(), erasure.Eraser{Store: db.store}
-	receipt, err := erasure.Request(ctx, db.store, "user-1-6", func(erasure.Receipt) {})
+	receipt, err := erasure.Request(ctx, db.store.DB, "user-1-6", func(erasure.Receipt) {})
 	require.NoError(db, err)
-	require.NoError(db, erasure.Restart(ctx, db.store, "user-1-6"))
+	require.NoError(db, erasure.Restart(ctx, db.store.DB, "user-1-6"))
 	db.runUntil(erasure.NewJob(eraser, func() bool { return true }, zap.NewNop(), zap.NewNop(), nil).Run, "erasure_complete")
-	_, _, err = erasure.Progress(ctx, db.store, []erasure.Receipt{receipt})
+	_, _, err = erasure.Progress(ctx, db.store.DB, []erasure.Receipt{receipt})
 	require.NoError(db, err)
 	// Only a repeat after a restore sends these statements. It reads all pages, which would take long.
 	db.send("erasure_scan_changes", 1, 100)

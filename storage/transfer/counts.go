@@ -25,9 +25,9 @@ type videoCounts struct {
 // It calls progress for each video.
 //
 // It reads the tables, because a LIMIT on the view would not limit the rows that CockroachDB reads.
-func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
+func ExportCounts(ctx context.Context, db *sqldb.DB, file io.Writer, format string, progress func()) error {
 	w := newLineWriter(file, format, "video_id", "likes", "dislikes")
-	nextPage := func(after videoCounts) ([]videoCounts, error) { return listCounts(ctx, store, after.Video) }
+	nextPage := func(after videoCounts) ([]videoCounts, error) { return listCounts(ctx, db, after.Video) }
 
 	err := sqlstore.WalkPages(nextPage, func(c videoCounts) error {
 		if c.State == storage.VideoDeleted {
@@ -41,8 +41,8 @@ func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, fo
 }
 
 // listCounts returns the counts of the videos that follow a video. Only the last page is empty.
-func listCounts(ctx context.Context, store *sqlstore.Store, after storage.VideoID) ([]videoCounts, error) {
-	page, err := sqldb.Collect(ctx, store.DB.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
+func listCounts(ctx context.Context, db *sqldb.DB, after storage.VideoID) ([]videoCounts, error) {
+	page, err := sqldb.Collect(ctx, db.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
 
 	// The statement's limit may cut off shards of the last video, so the next page reads that video again.
 	// The first video is always complete: a video has at most 256 shards.

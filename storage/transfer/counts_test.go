@@ -35,7 +35,7 @@ func requireViewAndExport(t *testing.T, store *sqlstore.Store, conn *pgx.Conn, w
 	require.Equal(t, want, queryLines(t, conn, "SELECT concat_ws(',', video_id, likes::TEXT, dislikes::TEXT) FROM video_counts ORDER BY video_id"))
 	storagetest.AwaitSnapshot(t, store.DB)
 	var file strings.Builder
-	require.NoError(t, ExportCounts(t.Context(), store, &file, "csv", func() {}))
+	require.NoError(t, ExportCounts(t.Context(), store.DB, &file, "csv", func() {}))
 	require.Equal(t, "video_id,likes,dislikes\n"+want, file.String())
 }
 
@@ -143,7 +143,7 @@ func BenchmarkCountsView(b *testing.B) {
 	})
 	b.Run("export", func(b *testing.B) {
 		for b.Loop() {
-			require.NoError(b, ExportCounts(b.Context(), site.store, io.Discard, "csv", func() {}))
+			require.NoError(b, ExportCounts(b.Context(), site.store.DB, io.Discard, "csv", func() {}))
 		}
 	})
 }

@@ -248,7 +248,7 @@ func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(W
 			continue
 		}
 
-		if err := erasure.Restart(ctx, r.Store, w.Set.User); err != nil {
+		if err := erasure.Restart(ctx, r.Store.DB, w.Set.User); err != nil {
 			return err
 		}
 		restarted[w.Set.User] = true
@@ -362,7 +362,7 @@ func (r *run) erasedAmong(ctx context.Context, chunk []Write) (func(Write) bool,
 		users[i] = w.Set.User
 	}
 
-	cutoffs, err := erasure.Cutoffs(ctx, r.Store, users)
+	cutoffs, err := erasure.Cutoffs(ctx, r.Store.DB, users)
 	return func(w Write) bool { return w.Set.ImportedTime.Before(cutoffs[w.Set.User]) }, err
 }
 

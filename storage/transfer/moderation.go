@@ -153,13 +153,13 @@ func (m Merge) copyOf(e sqlstore.ListEntry) storage.Set {
 // checkErasures fails if To was erased, or if an erasure of From covers a reaction of the chunk. It restarts
 // the erasure of To, because that erasure may have missed reactions that this or an interrupted merge has written.
 func (m Merge) checkErasures(ctx context.Context, chunk []sqlstore.ListEntry) error {
-	cutoffs, err := erasure.Cutoffs(ctx, m.Store, []storage.UserID{m.From, m.To})
+	cutoffs, err := erasure.Cutoffs(ctx, m.Store.DB, []storage.UserID{m.From, m.To})
 	if err != nil {
 		return err
 	}
 
 	if _, erased := cutoffs[m.To]; erased {
-		return cmp.Or(erasure.Restart(ctx, m.Store, m.To), fmt.Errorf("the new account was erased, and %w", ErrErased))
+		return cmp.Or(erasure.Restart(ctx, m.Store.DB, m.To), fmt.Errorf("the new account was erased, and %w", ErrErased))
 	}
 	if oldest := chunk[len(chunk)-1]; oldest.UpdatedAt.Before(cutoffs[m.From]) {
 		return fmt.Errorf("the old account is being erased, and %w", ErrErased)

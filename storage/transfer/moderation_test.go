@@ -75,7 +75,7 @@ func TestMergeRefusesErasedUsers(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.load(header + "ann,cat,1,2020-01-01\nerased,dog,1,2020-01-01\n")
-	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	for from, to := range map[storage.UserID]storage.UserID{"ann": "erased", "erased": "ann"} {
 		_, _, err := db.merge(from, to)

@@ -33,7 +33,7 @@ func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
 	db.loadWith(Importer{}, "ann,cat,-1,2024-01-01\nbob,cat,1,2024-01-01\ncy,cat,1,2024-01-01")
 	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
 	storagetest.Write(t, db.store, "cat", "undone", storage.None)
-	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = '', undo_all = false") // the erasure is complete
 	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('cat', 2, 1, now())")     // the video is disabled

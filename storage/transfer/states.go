@@ -56,7 +56,7 @@ func (l line) toState() (stateLine, bool) {
 // importStates stores the states of videos that have no stored state. So a file never deletes a video that
 // an operator has restored. It runs after the reactions are stored, because a deleted video refuses them.
 func (r *run) importStates(ctx context.Context) error {
-	stored, err := readStates(ctx, r.Store, sqldb.Column(r.states, func(l stateLine) storage.VideoID { return l.video }))
+	stored, err := readStates(ctx, r.Store.DB, sqldb.Column(r.states, func(l stateLine) storage.VideoID { return l.video }))
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func insertStates(ctx context.Context, store *sqlstore.Store, lines []stateLine)
 }
 
 // readStates returns the states of the given videos. It omits a video whose state has never changed.
-func readStates(ctx context.Context, store *sqlstore.Store, videos []storage.VideoID) (map[storage.VideoID]storage.VideoState, error) {
+func readStates(ctx context.Context, db *sqldb.DB, videos []storage.VideoID) (map[storage.VideoID]storage.VideoState, error) {
 	type record struct {
 		Video      storage.VideoID
 		State      storage.VideoState
@@ -114,7 +114,7 @@ func readStates(ctx context.Context, store *sqlstore.Store, videos []storage.Vid
 
 	states := map[storage.VideoID]storage.VideoState{}
 	for part := range slices.Chunk(videos, statesPerStatement) {
-		records, err := sqldb.Collect(ctx, store.DB.Read, pgx.RowToStructByPos[record], "read_videos", part)
+		records, err := sqldb.Collect(ctx, db.Read, pgx.RowToStructByPos[record], "read_videos", part)
 		if err != nil {
 			return nil, err
 		}

@@ -161,7 +161,7 @@ func (l line) toTotals() (totals videoTotals, _ error) {
 
 // rejectDeleted rejects the line of each deleted video once. The writes would reject it once for each reaction.
 func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoTotals, error) {
-	states, err := readStates(ctx, r.Store, sqldb.Column(videos, func(v videoTotals) storage.VideoID { return v[0].video }))
+	states, err := readStates(ctx, r.Store.DB, sqldb.Column(videos, func(v videoTotals) storage.VideoID { return v[0].video }))
 	if err != nil {
 		return nil, err
 	}

@@ -92,7 +92,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	db := newDatabase(t)
 	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
 	storagetest.Write(t, db.store, "cat", "undone", storage.None)
-	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
 	require.Equal(t, Summary{Unchanged: 1, Lost: 1, Erased: 1}, db.load(file))
@@ -117,7 +117,7 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 		failed <- err
 	}()
 	storagetest.UntilBlocking(t, db.conn)
-	_, err := erasure.Request(t.Context(), db.store, "ann", func(erasure.Receipt) {})
+	_, err := erasure.Request(t.Context(), db.store.DB, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = '', undo_all = false; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
 	storagetest.Exec(t, db.conn, "ROLLBACK")

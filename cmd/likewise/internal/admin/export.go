@@ -35,7 +35,7 @@ Example:
 func (c *Export) Run(ctx context.Context, std cli.Streams) error {
 	if c.Counts {
 		return c.export(ctx, std, "video", func(store *sqlstore.Store, progress func()) error {
-			return transfer.ExportCounts(ctx, store, std.Out, c.Format, progress)
+			return transfer.ExportCounts(ctx, store.DB, std.Out, c.Format, progress)
 		})
 	}
 

@@ -100,7 +100,7 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 		fmt.Fprintln(std.Err, "this id has no current reaction: check its spelling. The erasure is stored anyway")
 	}
 
-	receipt, err := erasure.Request(ctx, store, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
+	receipt, err := erasure.Request(ctx, store.DB, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 	}
 	defer log.Close()
 
-	receipts, damaged, err := erasure.ReadReceipts(ctx, store, log)
+	receipts, damaged, err := erasure.ReadReceipts(ctx, store.DB, log)
 	if err != nil {
 		return explain(ctx, err)
 	}
@@ -163,7 +163,7 @@ func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.
 	bar := cli.NewProgress(std, "erasing", int64(len(receipts)))
 
 	for done := 0; ; storage.Sleep(ctx, erasurePollInterval) {
-		incomplete, result, err := erasure.Progress(ctx, store, receipts)
+		incomplete, result, err := erasure.Progress(ctx, store.DB, receipts)
 		if err != nil {
 			bar.Clear()
 			return fmt.Errorf("stopped waiting for the nodes, with %d of %s complete: %w",

@@ -177,7 +177,7 @@ func (n *node) describeDatabase(ctx context.Context) status.Database {
 		return err
 	})
 	reads.Go(func() error {
-		pending, lag, err := erasure.Pending(ctx, n.store)
+		pending, lag, err := erasure.Pending(ctx, n.store.DB)
 		db.PendingErasures = pending
 		db.ErasureLag = lag.Seconds()
 		return err
