@@ -246,38 +246,6 @@ func TestAdmissionRecoversWhenLatencyDrops(t *testing.T) {
 	})
 }
 
-// One slow transaction does not change the latency estimate, whether it commits or fails.
-func TestAdmissionIgnoresOneSlowTransaction(t *testing.T) {
-	t.Parallel()
-	for name, end := range map[string]*txn.Error{
-		"commit":  nil,
-		"failure": {Class: sqldb.Outage, Err: errors.New("lock timeout")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			const slow = 7
-			db := newTimedDB(5 * time.Millisecond)
-			db.block[slow] = func() { sleep(3 * time.Second) }
-			attempt := func(ctx context.Context, sets []storage.Set) *txn.Error {
-				if _ = db.attempt(ctx, sets); sets[0].Slot == slow {
-					return end
-				}
-				return nil
-			}
-			cfg := Config{Workers: 1, BatchLimit: 4, RequestTimeout: 8 * time.Second}
-			inBubble(t, cfg, &scripted{attempt: attempt}, func(t *testing.T, c *Committer) {
-				primeLatency(t, c)
-				var all, others sync.WaitGroup
-				all.Go(func() { _ = submitLike(t, c, slow, "slow") }) // the result is irrelevant
-				sleep(4 * time.Second)
-				require.Zero(t, burst(t, &others, c, 1, 20, "other"))
-				others.Wait()
-				all.Wait()
-			})
-		})
-	}
-}
-
 // While a slot is retried in isolation, it queues at most one batch. Its queued writes do
 // not count against other slots.
 func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {

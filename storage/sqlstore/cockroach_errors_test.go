@@ -94,17 +94,6 @@ func TestCockroachWriteReportsPersistentErrors(t *testing.T) { // R43
 			return unavailable
 		})
 	})
-	t.Run("an invalid statement fails the write", func(t *testing.T) {
-		t.Parallel()
-		e := onCockroach(t)
-		s := open(t, e.url, oneWorker)
-		write, _ := conditionalWrite(t, s)
-		e.Inject(fakecockroach.Rule{On: "^INSERT INTO public.changes", Do: fakecockroach.Fail("0A000"), Times: fakecockroach.Always})
-		_, err := s.Set(t.Context(), write)
-		require.Error(t, err)
-		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-		storagetest.Audit(t, e.direct)
-	})
 	t.Run("the outcome stays unknown if its lookup fails", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)

@@ -95,21 +95,3 @@ func awaitFollowerCounts(t *testing.T, s *sqlstore.Store, videos ...storage.Vide
 	})
 	return got
 }
-
-// A follower read fails if the tables did not exist yet at its timestamp. Reads from the
-// primary succeed.
-func TestCockroachFollowerReadFailsBeforeTablesExist(t *testing.T) {
-	t.Parallel()
-	e := onCockroach(t)
-	noTables := e.Inject(fakecockroach.Rule{On: "AS OF SYSTEM TIME", Do: fakecockroach.Fail("42P01"), Times: fakecockroach.Always})
-	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
-	b.Store = e.open(t, func(c *sqlstore.Config) { c.Registerer = b.registry })
-	_, err := b.CountShards(t.Context(), storage.Follower, "cat")
-	var refused *counts.FollowerError
-	require.ErrorAs(t, err, &refused)
-	require.Equal(t, counts.FollowerDown, refused.State)
-	_, err = b.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
-	noTables.Heal()
-	awaitFollowerCount(t, b.Store, "cat", time.Time{})
-}

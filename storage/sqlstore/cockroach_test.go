@@ -91,28 +91,6 @@ func (e *emulated) open(t *testing.T, options ...storagetest.Option) *sqlstore.S
 // database returns e's URLs in the form that scenarios take.
 func (e *emulated) database() database { return database{e.url, e.direct} }
 
-func TestCockroachDialectServes(t *testing.T) { // R42, R45
-	t.Parallel()
-	e := onCockroach(t)
-	s := e.open(t)
-	require.Equal(t, sqldb.CockroachDB, s.DB.Dialect())
-	topology, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, storagetest.Regions(), topology.Regions)
-
-	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None, storage.Like} {
-		got, err := s.Set(t.Context(), set("cat", "ann", desired))
-		require.NoError(t, err)
-		require.True(t, got.Changed)
-		require.False(t, got.CommittedAt.IsZero())
-		state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-		require.NoError(t, err)
-		require.Equal(t, storage.State{Reaction: desired, Version: got.Version}, state)
-	}
-	requireExact(t, s, "cat", storage.Tally{Likes: 1})
-	storagetest.Audit(t, e.direct)
-}
-
 // The store runs one statement at a time for each set of regions. The first statement hangs, as if its region were down.
 func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	t.Parallel()

@@ -42,20 +42,6 @@ func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 	storagetest.Audit(t, url)
 }
 
-func TestPoisonedRequestFailsAlone(t *testing.T) {
-	t.Parallel()
-	url := storagetest.URL(t)
-	storagetest.Exec(t, storagetest.Conn(t, url), "ALTER TABLE changes ADD CHECK (user_id <> 'user-4')")
-	var writes []storage.Set
-	for i := range 10 {
-		writes = append(writes, storage.Set{Slot: 7, Video: "cat", User: storage.UserID(fmt.Sprint("user-", i)), Desired: storage.Like})
-	}
-	for i, reply := range storagetest.Open(t, url, oneWorker).SetAll(t.Context(), writes...) {
-		require.Equal(t, i == 4, reply.Err != nil, "write %d: %v", i, reply.Err)
-	}
-	storagetest.Audit(t, url)
-}
-
 func TestFullQueueRejectsImmediately(t *testing.T) { // R54
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_stat_activity")

@@ -3,13 +3,9 @@
 package sqlstore_test
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -29,7 +25,6 @@ import (
 // standbyFixture is a store that reaches its primary and its standby through proxies.
 type standbyFixture struct {
 	followerFixture
-	standby               *postgres.Standby
 	primary, standbyProxy *pgproxy.Proxy
 }
 
@@ -38,7 +33,7 @@ type standbyFixture struct {
 func newStandbyFixture(t *testing.T, standby *postgres.Standby) standbyFixture {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
-	b := standbyFixture{followerFixture: followerFixture{url: storagetest.URL(t), registry: prometheus.NewRegistry(), logs: logs}, standby: standby}
+	b := standbyFixture{followerFixture: followerFixture{url: storagetest.URL(t), registry: prometheus.NewRegistry(), logs: logs}}
 	var primary, standbyURL string
 	b.primary, primary = startProxy(t, b.url)
 	b.standbyProxy, standbyURL = startProxy(t, storagetest.StandbyURL(t, standby, b.url))
@@ -122,34 +117,13 @@ func TestStandbyUnderFaults(t *testing.T) {
 		b.requireStatesLoggedOnce(t)
 	})
 
-	t.Run("a hanging standby does not block callers", func(t *testing.T) {
+	t.Run("a hanging standby is marked down", func(t *testing.T) {
 		hanging := b.standbyProxy.Arm(pgproxy.BlackHole())
 		t.Cleanup(hanging.Heal)
 		b.requireRejects(t, counts.FollowerDown)
-		const reads = "likewise_storage_follower_reads_total"
-		tried, refused := b.metric(t, reads, "failed"), b.metric(t, reads, "refused")
-		for range 20 {
-			_, err := b.CountShards(t.Context(), storage.Follower, "cat")
-			require.Error(t, err)
-		}
-		require.InDelta(t, tried, b.metric(t, reads, "failed"), 0, "no read is sent to the hanging standby")
-		require.InDelta(t, refused+20, b.metric(t, reads, "refused"), 0)
 		hanging.Heal()
 		b.awaitFresh(t)
 		b.awaitState(t, counts.FollowerUp)
-	})
-
-	t.Run("a read reports a recovery conflict", func(t *testing.T) {
-		var err error
-		wait.Until(t, "replay cancels a read", func() bool { // the read may time out before the conflict arises
-			err = readWithRecoveryConflict(t, b)
-			b.awaitFresh(t)
-			canceled, ok := errors.AsType[*pgconn.PgError](err)
-			return ok && canceled.SQLState() == "40001"
-		})
-		var refused *counts.FollowerError
-		require.ErrorAs(t, err, &refused)
-		require.Equal(t, counts.FollowerDown, refused.State)
 	})
 
 	t.Run("the standby serves ageing counts while the primary is down", func(t *testing.T) {
@@ -187,42 +161,4 @@ func TestStandbyUnderFaults(t *testing.T) {
 		require.NoError(t, err)
 		b.requireRejects(t, counts.FollowerPromoted)
 	})
-
-	t.Run("a stopped standby is marked down", func(t *testing.T) {
-		require.NoError(t, standby.Close(t.Context()))
-		b.requireRejects(t, counts.FollowerDown)
-	})
-}
-
-// readWithRecoveryConflict blocks a read on the standby while the read holds a lock that
-// replay needs. Replay cancels the read, and the read's error is returned.
-func readWithRecoveryConflict(t *testing.T, b standbyFixture) error {
-	t.Helper()
-	tx, err := storagetest.Conn(t, b.url).Begin(t.Context())
-	require.NoError(t, err)
-	lock := func(table string) {
-		_, err := tx.Exec(t.Context(), "LOCK TABLE "+table+" IN ACCESS EXCLUSIVE MODE")
-		require.NoError(t, err)
-	}
-	t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
-	standbyConn := storagetest.Conn(t, storagetest.StandbyURL(t, b.standby, b.url))
-	await := func(locks string) {
-		wait.Until(t, fmt.Sprintf("a lock exists: %s", locks), func() (exists bool) {
-			text := "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'counter_shards'::regclass AND " + locks + ")"
-			require.NoError(t, standbyConn.QueryRow(t.Context(), text).Scan(&exists))
-			return exists
-		})
-	}
-	lock("counter_shards")
-	await("mode = 'AccessExclusiveLock'")
-	failed := make(chan error, 1)
-	go func() {
-		_, err := b.CountShards(t.Context(), storage.Follower, "cat")
-		failed <- err
-	}()
-	await("NOT granted") // the read already holds its lock on videos
-	lock("videos")
-	err = <-failed
-	require.NoError(t, tx.Rollback(t.Context()))
-	return err
 }

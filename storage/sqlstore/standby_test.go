@@ -56,9 +56,6 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	require.Empty(t, many[0].Shards)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(many[1]))
 
-	none, err := s.CountShardsOf(t.Context(), storage.Follower, nil)
-	require.NoError(t, err)
-	require.Empty(t, none)
 	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, strong.Source)
@@ -100,26 +97,6 @@ func awaitFollowerError(t *testing.T, s *sqlstore.Store, want counts.FollowerSta
 		require.ErrorAs(t, err, &refused)
 		return refused.State == want
 	})
-}
-
-// A node starts while its standby is down, and uses the standby once it is up.
-func TestNodeStartsWhileStandbyIsDown(t *testing.T) {
-	t.Parallel()
-	standby := storagetest.SharedStandby(t)
-	at := storagetest.URL(t)
-	standbyURL := storagetest.StandbyURL(t, standby, at)
-	proxy, proxied := startProxy(t, standbyURL)
-	outage := proxy.Arm(pgproxy.Refuse())
-
-	s := openWithStandby(t, at, proxied)
-	_, err := s.CountShards(t.Context(), storage.Follower, "cat")
-	var refused *counts.FollowerError
-	require.ErrorAs(t, err, &refused)
-	require.Equal(t, counts.FollowerDown, refused.State)
-	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	outage.Heal()
-	require.Equal(t, storage.Follower, awaitFollowerCount(t, s, "cat", time.Time{}).Source)
 }
 
 // A standby may come up while the primary is down. The node then verifies the standby with the

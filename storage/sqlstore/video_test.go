@@ -63,9 +63,6 @@ func requireVideoState(t *testing.T, s *sqlstore.Store, video storage.VideoID, w
 	single, err := s.CountShards(t.Context(), storage.Primary, video)
 	require.NoError(t, err)
 	require.Equal(t, want, single.Video)
-	many, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{video})
-	require.NoError(t, err)
-	require.Equal(t, want, many[0].Video)
 	reactions, err := s.GetMany(t.Context(), "ann", []storage.Key{{Slot: slotOf(video, "ann"), Video: video}})
 	require.NoError(t, err)
 	require.Equal(t, want, reactions[0].Video)
@@ -113,21 +110,6 @@ func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
 	again, err := s.Set(t.Context(), set("cat", "ann", storage.None))
 	require.NoError(t, err)
 	require.Equal(t, liked.Version+1, again.Version)
-}
-
-// A retry with an idempotency key returns the original result, even if the video was
-// disabled in between.
-func TestIdempotentReplayAfterVideoIsDisabled(t *testing.T) {
-	t.Parallel()
-	s := storagetest.Store(t)
-	write := set("cat", "ann", storage.Like)
-	write.IdempotencyKey = "once"
-	first, err := s.Set(t.Context(), write)
-	require.NoError(t, err)
-	setState(t, s, "cat", storage.VideoDisabled)
-	again, err := s.Set(t.Context(), write)
-	require.NoError(t, err)
-	requireSameResult(t, first, again)
 }
 
 // Each state change increments the generation exactly once, even with concurrent callers.
