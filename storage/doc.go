@@ -19,10 +19,11 @@
 //	changes, erasure, retention, transfer   features that use a Store
 //	sqlstore, statements                    the Store; the list of all SQL statements
 //	groupcommit, projection, reconcile      batches of writes; jobs that maintain the counts
-//	txn, counts, schema                     one transaction; count reads; tables
+//	internal/txn, internal/counts, schema   one transaction; count reads; tables
 //	sqldb                                   connections, statements, SQLSTATEs
-//	sqldb/pgsession                         session settings and checks for PostgreSQL
-//	storage, guard                          the contract; switches for the negative controls
+//	internal/pgsession                      session settings and checks for PostgreSQL
+//	storage, guard, failurelog              the contract; switches for safety checks; a log for repeated failures
 //
-// transfer also imports erasure. storagetest starts databases for tests.
+// transfer also imports erasure. Only tests use storagetest, which starts databases, and internal/sqltext.
+// ARCHITECTURE.md has a glossary.
 package storage
