@@ -57,6 +57,8 @@ linters:
         # Imports go one way: cmd → regions → {routing, storage}.
         routing:
           files: ["**/routing/**"]
+          list-mode: lax
+          allow: [likewise/storage/failurelog] # the lowest package: it imports nothing of ours
           deny:
             - { pkg: likewise/cmd, desc: imports go cmd → regions → routing and storage }
             - { pkg: likewise/regions, desc: imports go cmd → regions → routing and storage }
@@ -83,43 +85,43 @@ linters:
           deny: [{ pkg: likewise/cmd, desc: "move the shared code to internal/cli" }]
         # Each package of storage imports the contract, and only packages below itself.
         storage-contract:
-          files: ["**/storage/*.go", "**/storage/guard/*.go", "!$test"]
+          files: ["**/storage/*.go", "**/storage/failurelog/*.go", "**/storage/guard/*.go", "!$test"]
           list-mode: lax
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-pgsession:
           files: ["**/storage/internal/pgsession/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard]
+          allow: [likewise/storage/failurelog, likewise/storage/guard]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-sqldb:
           files: ["**/storage/sqldb/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/internal/pgsession]
+          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/internal/pgsession]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-parts:
           files: ["**/storage/internal/txn/*.go", "**/storage/internal/counts/*.go", "**/storage/schema/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/sqldb]
+          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/sqldb]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-jobs:
           files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/internal/txn]
+          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-store:
           files: ["**/storage/sqlstore/*.go", "**/storage/statements/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
+          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
           files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/sqldb, likewise/storage/sqlstore]
+          allow: [likewise/storage/failurelog, likewise/storage/erasure, likewise/storage/guard, likewise/storage/sqldb, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
           files: ["**/regions/**", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/reconcile, likewise/storage/sqlstore]
+          allow: [likewise/storage/failurelog, likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/reconcile, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:

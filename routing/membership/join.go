@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/deploy/failurelog"
+	"likewise/storage/failurelog"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"likewise/deploy/failurelog"
+	"likewise/storage/failurelog"
 )
 
 const (

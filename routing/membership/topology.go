@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"likewise/deploy/failurelog"
 	"likewise/routing"
+	"likewise/storage/failurelog"
 )
 
 const (

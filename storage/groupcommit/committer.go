@@ -12,8 +12,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 	"likewise/storage/guard"
 	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 	"likewise/storage/sqldb"
 )
 

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // Class is the outcome of a transaction that returned an error.

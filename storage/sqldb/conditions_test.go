@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/failurelog"
+	"likewise/storage/failurelog"
 )
 
 func TestExplainConditionKnowsEveryStatement(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
-	"likewise/deploy/failurelog"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // heartbeatInterval is the pause between two heartbeats of a node. The first node to find

@@ -15,10 +15,10 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"likewise/deploy/failurelog"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/countcache"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // The metric label "code" holds either a Connect error code or one of these values.

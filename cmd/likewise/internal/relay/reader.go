@@ -11,10 +11,10 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"likewise/deploy/failurelog"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // pollInterval is the pause after a page that reached the end of the log.

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/cmd/likewise/internal/cli"
-	"likewise/deploy/failurelog"
+	"likewise/storage/failurelog"
 )
 
 // traceFlushTimeout limits how long an unreachable collector delays the node's exit.
