@@ -125,7 +125,7 @@ linters:
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:
-          files: ["**/regions/auth/*.go", "**/regions/limits/*.go", "**/regions/status/*.go", "**/regions/verify/*.go", "**/regions/web/*.go", "**/regions/internal/countcache/*.go", "**/regions/internal/graceful/*.go", "**/regions/internal/guard/*.go", "**/regions/internal/testkit/*.go", "**/regions/internal/watch/*.go", "!$test"]
+          files: ["**/regions/auth/*.go", "**/regions/limits/*.go", "**/regions/status/*.go", "**/regions/tlsreload/*.go", "**/regions/verify/*.go", "**/regions/web/*.go", "**/regions/internal/countcache/*.go", "**/regions/internal/graceful/*.go", "**/regions/internal/guard/*.go", "**/regions/internal/testkit/*.go", "**/regions/internal/watch/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/regions/internal/guard]
           deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
@@ -137,7 +137,7 @@ linters:
         regions-rows-3-and-4:
           files: ["**/regions/internal/api/*.go", "**/regions/internal/gateway/*.go", "**/regions/internal/inflight/*.go", "**/regions/internal/peer/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/watch, likewise/regions/internal/rpc, likewise/regions/status, likewise/regions/web]
+          allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/watch, likewise/regions/internal/rpc, likewise/regions/status, likewise/regions/tlsreload, likewise/regions/web]
           deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
         routing-pure:
           files: ["**/routing/*.go"]
@@ -177,7 +177,7 @@ linters:
         deploy:
           files: ["$all", "!$test", "!**/cmd/likewise/internal/{demo,lab}/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
           deny:
-            - { pkg: likewise/deploy/local, desc: "only the demo, the Lab and tests start a deployment" }
+            - { pkg: likewise/deploy, desc: "only the demo, the Lab and tests start a deployment" }
         # One way to do a thing.
         choices:
           # memberlist and http.Server accept only a *log.Logger.

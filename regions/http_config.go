@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/gateway"
 	"likewise/regions/internal/peer"
+	"likewise/regions/tlsreload"
 )
 
 // HTTPConfig configures CORS, the Host check, HTTP caching and TLS on the users' and the operators' listener.

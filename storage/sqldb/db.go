@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"likewise/deploy/tlsreload"
 	"likewise/storage"
 	"likewise/storage/internal/pgsession"
 )
@@ -26,6 +25,7 @@ type Config struct {
 	MaxClockOffset  time.Duration
 	ReadConnections int
 	Timeouts        Timeouts
+	ReloadTLS       ReloadTLSFunc
 	// WriteConnections returns the size of the write pool, once the kind of database is known.
 	WriteConnections func(*Traits) int
 	Registerer       prometheus.Registerer
@@ -46,7 +46,7 @@ type DB struct {
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
-	tlsSource       *tlsreload.Source         // for Config.URL; nil if that URL names no TLS files
+	tlsSource       TLSSource                 // for Config.URL; nil if that URL names no TLS files
 	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	Log             *zap.Logger
@@ -294,7 +294,7 @@ type poolOptions struct {
 	size     int
 	tracer   pgx.QueryTracer
 	// tlsSource, if not nil, has the current content of the TLS files that the URL names.
-	tlsSource *tlsreload.Source
+	tlsSource TLSSource
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
 	// lastPrimary, if not nil, names the host to try first.

@@ -18,8 +18,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
-
-	"likewise/deploy/tlsreload"
 )
 
 // Address is the host, user and database that a connection string selects.
@@ -165,13 +163,19 @@ func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
+// TLSSource returns the current certificate and CAs of a database URL.
+type TLSSource interface{ Config() *tls.Config }
+
+// ReloadTLSFunc returns a TLSSource that calls read to reload a URL's files. use is "database" or "database_follower".
+type ReloadTLSFunc func(use string, read func() (*tls.Config, error)) (TLSSource, error)
+
 // tlsSources returns a source for each URL of cfg that names a certificate or a CA.
-func tlsSources(cfg Config) (map[string]*tlsreload.Source, error) {
-	sources := map[string]*tlsreload.Source{}
+func tlsSources(cfg Config) (map[string]TLSSource, error) {
+	sources := map[string]TLSSource{}
 	for _, u := range []struct{ use, url string }{
 		{"database", cfg.URL}, {"database_follower", cfg.FollowerURL},
 	} {
-		if u.url == "" || sources[u.url] != nil {
+		if cfg.ReloadTLS == nil || u.url == "" || sources[u.url] != nil {
 			continue
 		}
 		read := func() (*tls.Config, error) { return readTLS(u.url) }
@@ -179,7 +183,7 @@ func tlsSources(cfg Config) (map[string]*tlsreload.Source, error) {
 			continue // opening the URL's pool reports the error
 		}
 		var err error
-		if sources[u.url], err = tlsreload.New(u.use, read, cfg.Log, cfg.Registerer); err != nil {
+		if sources[u.url], err = cfg.ReloadTLS(u.use, read); err != nil {
 			return nil, err
 		}
 	}
@@ -201,7 +205,7 @@ func readTLS(connString string) (*tls.Config, error) {
 }
 
 // refreshTLS gives the configuration of one new connection the current certificate and CAs. A nil source changes nothing.
-func refreshTLS(cfg *pgx.ConnConfig, source *tlsreload.Source) {
+func refreshTLS(cfg *pgx.ConnConfig, source TLSSource) {
 	if source == nil {
 		return
 	}

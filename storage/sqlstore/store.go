@@ -53,6 +53,9 @@ type Config struct {
 	// Log receives messages for operators. nil disables logging.
 	Log *zap.Logger `kong:"-"`
 
+	// ReloadTLS keeps the URLs' certificates current. If it is nil, all connections use the files as Open read them.
+	ReloadTLS sqldb.ReloadTLSFunc `kong:"-"`
+
 	// Tracer observes the statements on all pooled connections. It may be nil.
 	Tracer pgx.QueryTracer `kong:"-"`
 }
@@ -126,6 +129,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		Registerer:      cfg.Registerer,
 		Log:             cfg.Log,
 		Tracer:          cfg.Tracer,
+		ReloadTLS:       cfg.ReloadTLS,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)

@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
-	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/status"
+	"likewise/regions/tlsreload"
 	"likewise/routing"
 	"likewise/storage"
 )

@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"likewise/deploy/tlsreload"
 	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
+	"likewise/regions/tlsreload"
 	"likewise/routing"
 	"likewise/storage"
 )

@@ -18,11 +18,11 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"likewise/deploy/tlsreload"
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
+	"likewise/regions/tlsreload"
 	"likewise/storage"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"likewise/deploy/tlsreload"
+	"likewise/regions/tlsreload"
 )
 
 // ReadFile reads a file of settings, keys or certificates. It refuses a file of more than 1 MiB.

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/regions"
+	"likewise/regions/tlsreload"
 	"likewise/routing"
 	"likewise/routing/membership"
 	"likewise/storage"
@@ -97,6 +99,9 @@ func (n *node) openStore(ctx context.Context) (err error) {
 	cfg := n.cfg.Store
 	cfg.Log = n.log
 	cfg.Registerer = n.registry
+	cfg.ReloadTLS = func(use string, read func() (*tls.Config, error)) (sqldb.TLSSource, error) {
+		return tlsreload.New(use, read, n.log, n.registry)
+	}
 	// A cold video has one counter shard in each region, so that a read of its counts touches few rows.
 	cfg.Committer.ColdSlot = func(slot storage.Slot) storage.Slot { return cli.LowestSlot(n.routes.Map().Topology(), slot) }
 
