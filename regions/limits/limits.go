@@ -38,11 +38,11 @@ const (
 // The defaults apply only to the flags of "likewise serve". [StoredBytes] gives the bytes of a write.
 type Config struct {
 	Reactions     int `name:"limit-reactions" default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many likes and dislikes a second. 0 turns it off."`
-	Calls         int `name:"limit-calls" default:"200" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client this many reads a second. A client is a user, or with --trusted-proxies an address. 0 turns it off."`
+	Calls         int `name:"limit-calls" default:"200" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client this many reads a second. A client is a user, or with --trusted-proxies a network. 0 turns it off."`
 	CacheMisses   int `name:"limit-cache-misses" default:"1000" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each client to load this many videos a second from the database. 0 turns it off."`
-	Bytes         int `name:"limit-bytes" default:"3000000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow each user to store this many bytes a day, and to save up for four days. A like takes about 2,000. 0 turns it off."`
+	Bytes         int `name:"limit-bytes" default:"3000000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow each user to store this many bytes a day, and to save up for four days. A like takes about 2 kB. 0 turns it off."`
 	NetworkBytes  int `name:"limit-network-bytes" default:"9900000" zero:"" max:"1000000000000" placeholder:"N" group:"Limits:" help:"Allow all visitors of a network to store this many bytes a day, and to save up for four days. 0 turns it off."`
-	Erasures      int `name:"limit-erasures" default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many erasure requests a day. 0 turns it off."`
+	Erasures      int `name:"limit-erasures" default:"10" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user, and each network of visitors, this many erasure requests a day. 0 turns it off."`
 	WaitingWrites int `name:"limit-waiting-writes" default:"32" zero:"" max:"100000000" placeholder:"N" group:"Limits:" help:"Allow each user this many writes in flight. 0 turns it off."`
 	Visitors      int `name:"limit-visitors" default:"50" zero:"" max:"1000000" placeholder:"N" group:"Limits:" help:"Allow each network this many new visitors an hour, and the write rate of this many users. 0 turns it off."`
 }

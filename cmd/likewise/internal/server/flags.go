@@ -35,7 +35,7 @@ type Serve struct {
 
 	TLSCert        string        `name:"tls-cert" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Serve TLS on --listen and --ops-listen with this PEM certificate chain."`
 	TLSKey         string        `name:"tls-key" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Read the private key of --tls-cert from this PEM file."`
-	TrustedProxies []string      `placeholder:"NETWORK" group:"HTTP:" help:"Trust X-Forwarded-For from these networks, such as 10.0.0.0/8, and limit reads by address. Give \"none\" if clients connect directly."`
+	TrustedProxies []string      `placeholder:"NETWORK" group:"HTTP:" help:"Trust X-Forwarded-For from these networks, such as 10.0.0.0/8, and limit each client network's reads and connections. Give \"none\" if clients connect directly."`
 	DrainDelay     time.Duration `default:"0s" zero:"" placeholder:"DURATION" group:"HTTP:" help:"After a stop signal, fail /healthz but keep serving for this time. Use twice the load balancer's check interval. 0 turns it off."`
 
 	JWTSecondSecret string `name:"jwt-second-secret" placeholder:"SECRET" group:"Tokens:" help:"Also accept tokens of this secret, while you rotate --jwt-secret."`
