@@ -55,6 +55,7 @@ func newIdleNode(tb testing.TB, options ...func(*Config, *Deps)) *node {
 	n.routes.Put(tb, 1, routing.Node{Name: "n1", Region: "here", State: routing.Ready})
 	cfg := Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, Deadline: time.Minute, MaxDeadline: time.Minute}
 	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry}
+	deps.Eraser = n.store
 	deps.Gatherer = n.registry
 	for _, option := range options {
 		option(&cfg, &deps)

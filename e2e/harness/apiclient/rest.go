@@ -116,7 +116,8 @@ type problem struct {
 func (p problem) details() []proto.Message {
 	switch strings.TrimPrefix(p.Type, "urn:likewise:problem:") {
 	case "version-mismatch":
-		return []proto.Message{&likewisev1.VersionMismatch{Reaction: likewisev1.Reaction(likewisev1.Reaction_value[p.Reaction]), Version: p.Version}}
+		reaction := likewisev1.Reaction(likewisev1.Reaction_value[p.Reaction])
+		return []proto.Message{&likewisev1.VersionMismatch{Reaction: reaction, Version: p.Version}}
 	case "video-not-active":
 		return []proto.Message{&likewisev1.VideoNotActive{State: likewisev1.VideoState(likewisev1.VideoState_value[p.State])}}
 	case "idempotency-key-reused":
