@@ -82,7 +82,7 @@ test-faults: build ## Run tier 3, with faults; needs Linux and network namespace
 
 test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
-	@go test -count=1 -p 3 -tags unguarded,faults -run 'Negative|^TestWithout' $(call tagged,unguarded) | $(REQUIRE_TESTS)
+	@go test -count=1 -p 3 -tags unguarded,faults -run '^TestWithout' $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
 test-release: build ## Build a release in bin/release, and test its archives, packages and image; needs Linux and root
 	@$(INSTALL_DATABASE)

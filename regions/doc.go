@@ -15,6 +15,7 @@
 //	1  auth        identifies the caller
 //	   limits      limits the rate of each client
 //	   status      describes the cluster and finds its problems
+//	   tlsreload   gives each new connection the current certificate
 //	   countcache  returns counts as fresh as the caller asks
 //	   watch       pushes changed counts to streams
 //	   graceful    shuts an HTTP server down without a failed request

@@ -41,14 +41,17 @@ func New(use string, read ReadFunc, log *zap.Logger, registerer prometheus.Regis
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Source{read: read, log: log.With(zap.String("use", use)), current: first, readAt: time.Now()}
 	if !isValid(first) {
 		s.log.Warn("TLS connections will fail until the certificate's file is replaced", zap.Error(errNotValid))
 	}
+
 	if len(first.Certificates) > 0 {
 		promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{ //nolint:promlinter // operators plan renewals in days
-			Name:        "likewise_certificate_days_left",
-			Help:        "Days until the certificate that new connections use expires. Low: the files were not renewed, or the node refuses the new files.",
+			Name: "likewise_certificate_days_left",
+			Help: "Days until the certificate that new connections use expires. " +
+				"Low: the files were not renewed, or the node refuses the new files.",
 			ConstLabels: prometheus.Labels{"use": use},
 		}, func() float64 { return time.Until(s.Certificate().Leaf.NotAfter).Hours() / 24 })
 	}
@@ -60,6 +63,7 @@ func New(use string, read ReadFunc, log *zap.Logger, registerer prometheus.Regis
 func (s *Source) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if time.Since(s.readAt) >= interval {
 		s.reload()
 		s.readAt = time.Now()
@@ -78,6 +82,7 @@ func (s *Source) reload() {
 	if err == nil && isValid(s.current) && !isValid(next) {
 		err = errNotValid
 	}
+
 	switch {
 	case err != nil && !s.failing:
 		s.log.Warn("the TLS files are unusable: new connections use the previous certificate and CAs", zap.Error(err))

@@ -59,16 +59,23 @@ func (l *Log) End() { l.succeed(0) }
 
 func (l *Log) fail(err error, fields []zap.Field) {
 	l.mu.Lock()
-	now, failures, level := time.Now(), l.failures.Add(1), zap.DebugLevel
+	now := time.Now()
+	failures := l.failures.Add(1)
 	if failures == 1 {
-		l.began, l.nextWarning = now, now
+		l.began = now
+		l.nextWarning = now
 	}
-	l.last, l.ended = now, time.Time{}
+	l.last = now
+	l.ended = time.Time{}
+
+	level := zap.DebugLevel
 	lasted := now.Sub(l.began)
 	if !now.Before(l.nextWarning) {
-		level, l.nextWarning = zap.WarnLevel, now.Add(min(max(2*lasted, minInterval), maxInterval))
+		level = zap.WarnLevel
+		l.nextWarning = now.Add(min(max(2*lasted, minInterval), maxInterval))
 	}
 	l.mu.Unlock()
+
 	if line := l.log.Check(level, l.failed); line != nil {
 		line.Write(append([]zap.Field{zap.Error(err), zap.Int64("failures", failures), duration(lasted)}, fields...)...)
 	}
@@ -78,15 +85,19 @@ func (l *Log) succeed(settle time.Duration) {
 	if l.failures.Load() == 0 {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.ended.IsZero() {
 		l.ended = time.Now()
 	}
 	if time.Since(l.last) < settle {
 		return
 	}
-	if failures := l.failures.Swap(0); failures > 0 {
+
+	failures := l.failures.Swap(0)
+	if failures > 0 {
 		l.log.Info(l.recovered, zap.Int64("failures", failures), duration(l.ended.Sub(l.began)), zap.Time("ended", l.ended))
 	}
 }
