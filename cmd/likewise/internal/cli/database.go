@@ -2,11 +2,15 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"go.uber.org/zap"
+
+	"likewise/regions/tlsreload"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/schema"
@@ -35,6 +39,11 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 			return nil, Usagef("--database-url (or LIKEWISE_DATABASE_URL) is missing, and no demo is running")
 		}
 		cfg.URL = demo.DatabaseURL
+	}
+
+	// An import or an export can run for hours, so its new connections need the renewed certificate.
+	cfg.ReloadTLS = func(use string, read func() (*tls.Config, error)) (sqldb.TLSSource, error) {
+		return tlsreload.New(use, read, zap.NewNop(), nil)
 	}
 
 	store, err := sqlstore.Open(ctx, cfg)
