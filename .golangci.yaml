@@ -101,7 +101,7 @@ linters:
         storage-parts:
           files: ["**/storage/internal/txn/*.go", "**/storage/internal/counts/*.go", "**/storage/schema/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/sqldb]
+          allow: [likewise/storage/failurelog, likewise/storage/internal/pgsession, likewise/storage/guard, likewise/storage/sqldb]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-jobs:
           files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "!$test"]
@@ -111,7 +111,7 @@ linters:
         storage-store:
           files: ["**/storage/sqlstore/*.go", "**/storage/statements/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/failurelog, likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
+          allow: [likewise/storage/failurelog, likewise/storage/internal/pgsession, likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
           files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]
@@ -317,7 +317,7 @@ linters:
     warn-unused: false # the two runs, with and without the tag unguarded, see different files
     rules:
       # These tests sleep in the fake time of testing/synctest.
-      - path: ^(regions/.*|storage/sqlstore/sharedread_queue)_test\.go$
+      - path: ^(regions/.*|cmd/likewise/internal/server/limits|storage/sqlstore/sharedread_queue)_test\.go$
         linters: [forbidigo]
         text: time\.Sleep
       # main owns the exit code.

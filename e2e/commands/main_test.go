@@ -115,11 +115,11 @@ func startCommand(t testing.TB, args ...string) *running {
 }
 
 // stop sends SIGTERM and returns the exit status.
-func (r *running) stop() int {
-	_ = r.Signal(syscall.SIGTERM) // fails if the process has exited
-	<-r.Done()
+func (n *running) stop() int {
+	_ = n.Signal(syscall.SIGTERM) // fails if the process has exited
+	<-n.Done()
 
-	if exit, ok := errors.AsType[*exec.ExitError](r.Err()); ok {
+	if exit, ok := errors.AsType[*exec.ExitError](n.Err()); ok {
 		return exit.ExitCode()
 	}
 	return statusOK

@@ -40,12 +40,12 @@ func (s sandbox) command(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// likewise runs a command, requires an exit status, and returns the command's output.
-func (s sandbox) likewise(t *testing.T, status int, args ...string) string {
+// likewise runs a command that must succeed, and returns the command's output.
+func (s sandbox) likewise(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := s.command(t, args...)
 	output, err := cmd.CombinedOutput()
-	require.Equal(t, status, cmd.ProcessState.ExitCode(), "%v: %s", err, output)
+	require.NoError(t, err, "%s", output)
 	return string(output)
 }
 
@@ -196,11 +196,11 @@ func TestDemoGivesVisitorTokensOnlyToLoopbackOrigins(t *testing.T) {
 func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "20")
-	d.likewise(t, 0, "set", "cat", "LIKE", "--user", "alice", "--region", "us")
-	require.Contains(t, d.likewise(t, 0, "get", "cat", "--user", "alice", "--region", "ap"), "LIKE")
-	require.Contains(t, d.likewise(t, 0, "counts", "cat"), "1 like, 0 dislikes")
-	require.Contains(t, d.likewise(t, 0, "verify", "cat"), "equal")
-	require.Contains(t, d.likewise(t, 0, "verify", "--all"), " 0 differ")
+	d.likewise(t, "set", "cat", "LIKE", "--user", "alice", "--region", "us")
+	require.Contains(t, d.likewise(t, "get", "cat", "--user", "alice", "--region", "ap"), "LIKE")
+	require.Contains(t, d.likewise(t, "counts", "cat"), "1 like, 0 dislikes")
+	require.Contains(t, d.likewise(t, "verify", "cat"), "equal")
+	require.Contains(t, d.likewise(t, "verify", "--all"), " 0 differ")
 
 	databaseURL := d.databaseURL(t)
 	d.interrupt(t)
@@ -214,7 +214,7 @@ func TestDemoRestartsKilledNodeUnderTraffic(t *testing.T) {
 	for i, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		d.signalNode(t, signal)
 		d.awaitOutput(t, "serves again", i+1)
-		d.likewise(t, 0, "counts", "cat")
+		d.likewise(t, "counts", "cat")
 	}
 	d.signalNode(t, syscall.SIGKILL)
 	d.awaitOutput(t, "eu-1 was stopped; restarting", 3)
@@ -241,7 +241,7 @@ func TestDemoPrintsWorkingExamplesAndServesPageWithValidToken(t *testing.T) {
 	require.Contains(t, resp.Header.Get("Content-Type"), "text/html")
 	match := regexp.MustCompile(` token="(.+?)"`).FindStringSubmatch(page)
 	require.NotNil(t, match, page)
-	d.likewise(t, 0, "set", "cat", "LIKE", "--addr", url, "--token", match[1])
+	d.likewise(t, "set", "cat", "LIKE", "--addr", url, "--token", match[1])
 	d.interrupt(t)
 }
 

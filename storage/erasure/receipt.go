@@ -87,7 +87,6 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 
 	users := map[string]storage.UserID{}
 	err = scanUsers(ctx, store, func(user storage.UserID) {
-
 		if receipt, ok := lost[key.hash(user)]; ok {
 			users[receipt.hash] = user
 		}

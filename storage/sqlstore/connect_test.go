@@ -29,9 +29,9 @@ import (
 const password = "pa55-w0rd"
 
 // openError requires that opening a Store fails, and returns the ConnectError.
-func openError(t *testing.T, text string, options ...storagetest.Option) *sqldb.ConnectError {
+func openError(t *testing.T, text string) *sqldb.ConnectError {
 	t.Helper()
-	store, err := sqlstore.Open(t.Context(), storagetest.Config(text, options...))
+	store, err := sqlstore.Open(t.Context(), storagetest.Config(text))
 	if err == nil {
 		store.Close()
 	}

@@ -171,7 +171,7 @@ func TestHugeCounts(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, read.Shards, len(shards))
 		for _, shard := range read.Shards {
-			require.Equal(t, shards[shard.Slot], storage.Tally{Likes: shard.Likes, Dislikes: shard.Dislikes})
+			require.Equal(t, storage.Tally{Likes: shard.Likes, Dislikes: shard.Dislikes}, shards[shard.Slot])
 		}
 	}
 	recount, err := s.Recount(t.Context(), "over")

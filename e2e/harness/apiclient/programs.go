@@ -55,6 +55,7 @@ func BufCurl(ctx context.Context, n Node, req Request) (Response, error) {
 	}
 
 	var stderr strings.Builder
+	//nolint:gosec // the Makefile names the program
 	cmd := exec.CommandContext(ctx, os.Getenv("LIKEWISE_BUF"), append(args, "http://"+n.OpsAddr()+req.procedure())...)
 	cmd.Stderr = &stderr
 	stdout, err := cmd.Output()

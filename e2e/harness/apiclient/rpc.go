@@ -89,7 +89,8 @@ func invokeGRPC(ctx context.Context, conn *grpc.ClientConn, req Request) (Respon
 	err := conn.Invoke(metadata.NewOutgoingContext(ctx, sent), req.procedure(), req.Message, resp.Message, grpc.Header(&received))
 	if err != nil {
 		s := status.Convert(err).Proto()
-		return Response{}, NewError(connect.Code(s.GetCode()).String(), s.GetMessage(), s.GetDetails()...)
+		code := connect.Code(s.GetCode()) //nolint:gosec // gRPC has 17 codes
+		return Response{}, NewError(code.String(), s.GetMessage(), s.GetDetails()...)
 	}
 
 	for name, values := range received {

@@ -47,8 +47,8 @@ func (m serviceMethod) directHandler() rpc.Handler {
 		// With reflect.ValueOf(ctx), each call would check again that the value implements context.Context.
 		results := method.Func.Call([]reflect.Value{service, reflect.ValueOf(&ctx).Elem(), reflect.ValueOf(call.Request)})
 
-		call.Response, _ = results[0].Interface().(proto.Message)
-		err, _ := results[1].Interface().(error)
+		call.Response, _ = reflect.TypeAssert[proto.Message](results[0])
+		err, _ := reflect.TypeAssert[error](results[1])
 		return err
 	}
 }

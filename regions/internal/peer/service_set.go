@@ -88,7 +88,6 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 		}
 	}
 	return sendErr
-
 }
 
 // set commits one forwarded write. The write's timeout starts at [arrived], the time when this node received the
