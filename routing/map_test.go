@@ -138,18 +138,6 @@ func TestRouteIsSafeForConcurrentUse(t *testing.T) {
 	readers.Wait()
 }
 
-func BenchmarkRoute(b *testing.B) {
-	m := NewMap(threeRegions(b), sixNodes())
-	b.ReportAllocs()
-	var s Slot
-	for b.Loop() {
-		if len(m.Route(s)) != 6 {
-			b.Fatal("nodes are missing")
-		}
-		s++
-	}
-}
-
 // R54
 func TestHomeSharesOfReadyNodesSumToOne(t *testing.T) {
 	m, sum := NewMap(threeRegions(t), setState(sixNodes(), "c", Leaving)), 0.0

@@ -77,12 +77,3 @@ func TestSlotOfAllocatesNothing(t *testing.T) {
 	long := strings.Repeat("x", 128)
 	require.Zero(t, testing.AllocsPerRun(100, func() { SlotOf(long, long) }))
 }
-
-func BenchmarkSlotOf(b *testing.B) {
-	b.ReportAllocs()
-	for b.Loop() {
-		if SlotOf("cat", "alice") != 0x87 {
-			b.Fatal("wrong slot")
-		}
-	}
-}

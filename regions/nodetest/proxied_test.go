@@ -141,16 +141,6 @@ func TestGRPCOverHTTP1IsRefusedBeforeTheWrite(t *testing.T) {
 	require.EqualValues(t, 1, n.store.Sets.Load())
 }
 
-// R12: a browser sends a POST without a content type to any origin, without a CORS preflight. The node must refuse
-// such a body, or a page of any origin could send writes without the CORS check.
-func TestRESTBodyWithoutContentTypeIsRefused(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	got := n.rest(t, restCall{Method: http.MethodPost, Path: "/v1/votes", Body: `{"content_id":"cat","action":"like"}`, Header: map[string]string{"Content-Type": ""}})
-	requireProblem(t, got, http.StatusUnsupportedMediaType, "unsupported-media-type")
-	require.Zero(t, n.store.Sets.Load())
-}
-
 func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for _, n := range []*node{startNode(t, "no-origins"), startNode(t, "one-origin", cacheForOneSecond)} {

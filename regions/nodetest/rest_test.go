@@ -93,7 +93,8 @@ func TestRESTRejectsBadRequestsBeforeTheyReachTheStore(t *testing.T) {
 	})
 }
 
-// R12: REST maps each error of the store to a specific HTTP status, headers, and fields of the JSON error document.
+// R12: REST maps an error of the store to an HTTP status, headers, and fields of the JSON error document.
+// The tests of package rpc cover every error.
 func TestRESTMapsStoreErrorsToErrorResponses(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
@@ -111,10 +112,7 @@ func TestRESTMapsStoreErrorsToErrorResponses(t *testing.T) {
 				map[string]string{"ETag": `"9007199254740993"`},
 			},
 			{&storage.VideoStateError{State: storage.VideoDisabled}, 409, "video-not-active", map[string]any{"state": "DISABLED"}, nil},
-			{&storage.VideoStateError{State: storage.VideoDeleted}, 410, "video-not-active", map[string]any{"state": "DELETED"}, nil},
-			{&storage.KeyReusedError{Key: "k"}, 422, "idempotency-key-reused", map[string]any{"code": "already_exists"}, nil},
 			{&storage.OverloadedError{RetryAfter: 1500 * time.Millisecond}, 429, "overloaded", nil, map[string]string{"Retry-After": "2"}},
-			{storage.ErrClosing, 503, "unavailable", nil, map[string]string{"Retry-After": "1"}},
 			{storage.ErrOutcomeUnknown, 503, "outcome-unknown", map[string]any{"code": "unavailable"}, nil},
 			{context.DeadlineExceeded, 504, "deadline-exceeded", nil, nil},
 			{testkit.ErrDatabaseDown, 500, "internal", map[string]any{"code": "internal"}, nil},

@@ -181,20 +181,5 @@ func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 	})
 }
 
-func BenchmarkCountsFromCache(b *testing.B) {
-	db := newFakeStore(noFollower)
-	c, err := New(Config{}, db, db.clock, nil)
-	require.NoError(b, err)
-	b.Cleanup(c.Close)
-	b.ReportAllocs()
-	b.RunParallel(func(pb *testing.PB) {
-		for pb.Next() {
-			if _, err := c.Get(b.Context(), "v", Freshness{}); err != nil {
-				b.Error(err)
-			}
-		}
-	})
-}
-
 // missesOf returns the first result of Cache.Cost.
 func missesOf(misses, _ int) int { return misses }

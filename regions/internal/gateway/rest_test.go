@@ -128,6 +128,9 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"Latin-1 in a stream": {get(eventsPath + "?videoIds=%FCber"), 400, "percent-encode its values as UTF-8"},
 		"long URL of stream":  {get(eventsPath + "?" + strings.Repeat("a", maxStreamHeaderBytes)), 431, "send fewer ids"},
 		"gzip bomb":           {put(gzipped(spaces(1<<20))).with("Content-Encoding", "gzip"), 413, "larger than 16384 bytes"},
+
+		// R12: a browser sends a POST without a content type to any origin, without a CORS preflight.
+		"no content type": {post("/v1/votes", `{"content_id":"cat","action":"like"}`).with("Content-Type", ""), 415, "application/json"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := g.do(tt.request)
