@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,8 +21,10 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/api"
 	"likewise/regions/limits"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // The limits of a node with default settings.
@@ -133,6 +136,41 @@ func TestSlowClientsLoseTheirOldestConnections(t *testing.T) {
 		requireGuard(t, finishRead(conns[0]) == 0, "the node closes the oldest connection")
 		require.Equal(t, http.StatusUnauthorized, finishRead(conns[799]))
 	})
+}
+
+// longLists fills every page of a user's list with the longest video ids.
+type longLists struct{ api.UserData }
+
+func (longLists) ListByUser(_ context.Context, user storage.UserID, _ sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
+	video := storage.VideoID(strings.Repeat("a", storage.MaxVideoID))
+	return slices.Repeat([]sqlstore.ListEntry{{Video: video, User: user, Reaction: storage.Like}}, limit), nil
+}
+
+// R59
+func TestSlowClientIsChargedForUnreadPages(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"/v1/me/data", likewisev1connect.ReactionServiceExportMyDataProcedure + "?encoding=json&message={}"} {
+		inFakeTime(t, func(t *testing.T) {
+			n := startNode(t, "n1", func(_ *Config, deps *Deps) { deps.UserData = longLists{} })
+			transport := newH2CTransport(t)
+			transport.DisableCompression = true
+			transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}
+
+			var unread io.Reader
+			for range 6 {
+				req := httptest.NewRequest(http.MethodGet, n.url(target), nil)
+				req.Header.Set("Authorization", "Bearer "+mint(t, "alice"))
+				response, err := transport.RoundTrip(req)
+				require.NoError(t, err)
+				t.Cleanup(func() { response.Body.Close() })
+				unread = response.Body
+			}
+			time.Sleep(time.Second)
+
+			_, err := io.ReadAll(unread)
+			requireGuard(t, err != nil, "the node closes the connection that requested "+target)
+		})
+	}
 }
 
 // R59

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -10,6 +11,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
 	"likewise/storage"
@@ -24,6 +26,9 @@ const (
 	visitorReadIDs = 4000
 	listIDs        = 1500
 )
+
+// minVisitorRead is the least time that a visitor's read gets: see finishRead.
+const minVisitorRead = 2 * time.Second
 
 // LimitCalls returns the Interceptor that applies each client's rate limits to reads and to EraseMe. Opening a stream
 // counts as one read. Writes have their own limits: see limits.Limiter.Receive.
@@ -42,7 +47,7 @@ func LimitCalls(cfg Config) rpc.Interceptor {
 				return err
 			}
 			if caller.IsVisitor() && call.Stream == nil { // a public read has no caller, so this call reads own reactions
-				return reads.Do(ctx, l.readIDs(call.Request), serve)
+				return reads.Do(ctx, l.readIDs(call.Request), func() error { return finishRead(ctx, call, next) })
 			}
 		case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
 			client := clientOf(caller, call, cfg.TrustedProxies.OrDirect())
@@ -54,6 +59,19 @@ func LimitCalls(cfg Config) rpc.Interceptor {
 
 		return serve()
 	}
+}
+
+// finishRead continues a visitor's read if the visitor disconnects, or has set a short deadline. An interrupted
+// statement closes its database connection, so visitors could otherwise empty the pool that signed-in users need.
+func finishRead(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
+	if !guard.SignedInShare {
+		return next(ctx, call)
+	}
+
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), max(time.Until(deadline), minVisitorRead), rpc.ErrTimeout)
+	defer cancel()
+	return next(ctx, call)
 }
 
 type callLimiter struct {

@@ -32,6 +32,7 @@ const (
 	nodeBytes    = 64 << 20
 	proxiesBytes = 48 << 20 // the share of all trusted proxies together
 	networkBytes = 12 << 20 // the share of any other network
+	guestsBytes  = 24 << 20 // the calls of all guests that the node works on, see LimitGuests
 
 	// heavyBytes is the memory from which a half-full node slows a connection down.
 	heavyBytes = 128 << 10

@@ -6,14 +6,20 @@ import (
 	"net"
 	"net/http"
 
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/protobuf/proto"
+
 	"likewise/regions/auth"
+	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
+	"likewise/storage"
 )
 
 // Estimates of the memory that a request holds in the handler.
 const (
 	requestBytes = 24 << 10 // the goroutine's stack, and the buffers of a small request
 	videoBytes   = 1 << 10  // the counts of one video in a reply
+	pageFactor   = 8        // for each protobuf byte of a list's page; JSON can escape one byte as six
 )
 
 type (
@@ -137,10 +143,8 @@ func Exempt(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
 	}
 	c := account.conn
 
-	size := account.held
-	if batch, ok := call.Request.(interface{ GetVideoIds() []string }); ok {
-		size += videoBytes * len(batch.GetVideoIds())
-	}
+	size := account.held + batchBytes(call)
+	defer func() { c.set(&account.held, size+pageBytes(call)) }()
 
 	caller, _ := auth.CallerFrom(ctx)
 	exempt := !caller.IsGuest() || call.Stream != nil && c.trusted
@@ -152,9 +156,60 @@ func Exempt(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
 	}
 
 	if exempt {
-		defer c.set(&account.held, size)
-		size = 0
+		c.set(&account.held, 0)
+	} else {
+		c.set(&account.held, size)
 	}
-	c.set(&account.held, size)
 	return next(ctx, call)
+}
+
+// LimitGuests returns two interceptors that refuse a guest's unary call while such calls hold guestsBytes. Otherwise
+// guests that wait for the database could fill the Budget, which would then evict connections of signed-in users too.
+//
+// Put requests before the rate limits, which make guests wait. Put replies after the rate limits, so that
+// one network's refused batches cannot take the room of all guests.
+func LimitGuests(authenticator *auth.Authenticator) (requests, replies rpc.Interceptor) {
+	room := semaphore.NewWeighted(guestsBytes)
+
+	limit := func(sizeOf func(*request, *rpc.Call) int) rpc.Interceptor {
+		return func(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
+			account, ok := ctx.Value(requestKey{}).(*request)
+			caller, _ := auth.CallerFrom(ctx)
+			if !ok || !caller.IsGuest() || call.Stream != nil || !guard.SignedInShare {
+				return next(ctx, call)
+			}
+
+			size := int64(sizeOf(account, call))
+			if room.TryAcquire(size) {
+				defer room.Release(size)
+				return next(ctx, call)
+			}
+
+			caller, _ = authenticator.Identify(ctx, call.Header) // a public read has no caller in ctx, even with a token
+			if caller.IsGuest() {
+				return &storage.OverloadedError{RetryAfter: storage.RetryAfter}
+			}
+			return next(ctx, call)
+		}
+	}
+
+	requests = limit(func(account *request, _ *rpc.Call) int { return account.held })
+	replies = limit(func(_ *request, call *rpc.Call) int { return batchBytes(call) })
+	return requests, replies
+}
+
+// batchBytes estimates the memory of the reply to a batch. It returns 0 for other calls.
+func batchBytes(call *rpc.Call) int {
+	if batch, ok := call.Request.(interface{ GetVideoIds() []string }); ok {
+		return videoBytes * len(batch.GetVideoIds())
+	}
+	return 0
+}
+
+// pageBytes estimates the memory of the page that a list has returned. It returns 0 for other calls.
+func pageBytes(call *rpc.Call) int {
+	if _, ok := call.Response.(interface{ GetNextPageToken() string }); ok {
+		return pageFactor * proto.Size(call.Response)
+	}
+	return 0
 }

@@ -30,7 +30,7 @@ type Call struct {
 
 	// Request is the request message. For a Connect stream, it is nil until ReceiveRequest has run.
 	Request proto.Message
-	// Response is where the Handler of a REST route stores the reply.
+	// Response is where the Handler of a unary RPC stores the reply.
 	Response proto.Message
 	// Stream sends the replies of a streaming RPC. It is nil for a unary RPC. An interceptor may wrap it.
 	Stream Stream

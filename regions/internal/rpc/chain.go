@@ -43,6 +43,9 @@ func (c Chain) Then(handler Handler) Handler {
 func (c Chain) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	serve := c.Then(func(ctx context.Context, call *Call) (err error) {
 		call.connectResponse, err = next(ctx, call.connectRequest)
+		if err == nil {
+			call.Response, _ = call.connectResponse.Any().(proto.Message)
+		}
 		return err
 	})
 
