@@ -11,7 +11,7 @@ import (
 // later write of the same user.
 var ErrOutcomeUnknown = errors.New("outcome unknown")
 
-// ErrStaleMap means that the database does not hold the requested slots. Nothing was applied.
+// ErrStaleMap means that a slot's rows are not in the region where this node expects them. Nothing was applied.
 var ErrStaleMap = errors.New("stale map: the database does not hold these slots")
 
 // ErrClosing means that the store is shutting down and accepts no new writes. Nothing was applied.

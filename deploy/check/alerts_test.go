@@ -93,7 +93,7 @@ func (c alertCases) samples(series, node string, phases []phase) string {
 	return strings.Join(samples, " ")
 }
 
-// promtoolTest returns a test in which two nodes go through the phases.
+// promtoolTest builds a case for "promtool test rules" with the metrics of two nodes. Each phase sets the metrics for a period.
 func (c alertCases) promtoolTest(name string, phases []phase, checks ...any) any {
 	var input []any
 	for series := range c.Healthy {

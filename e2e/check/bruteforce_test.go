@@ -12,7 +12,8 @@ import (
 	"likewise/storage"
 )
 
-// bruteForce decides linearizability by trying every order of the operations and every version of a new row.
+// bruteForce is a slow linearizability checker that tests the real checker. It tries every order of the operations,
+// and every version at which a new row could start.
 // It uses referenceRegister instead of the model, and prunes nothing.
 type bruteForce struct {
 	ops             []workload.Op

@@ -37,7 +37,7 @@ func (db *DB) ListVideos(ctx context.Context, slots []storage.Slot, after storag
 	return videos[:min(limit, len(videos))], nil
 }
 
-// videoPage collects the videos of several sorted scans.
+// videoPage merges the video ids of several sorted queries into one page.
 type videoPage struct {
 	videos []storage.VideoID
 	// last is the lowest video at which a scan reached its limit, or "". The page must end at last, because

@@ -54,7 +54,7 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	return f
 }
 
-// R46: some managed servers deny the functions that report the timeline.
+// R46: a restart must change the database's identity even if the node may not read the WAL timeline, as on managed servers.
 func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	t.Parallel()
 	server, here := dedicatedServer(t)

@@ -27,7 +27,7 @@ func hashKey(set storage.Set) keyHash {
 	return keyHash(sum[:])
 }
 
-// add records a line, if the line needs an entry or its (video, user) has one.
+// add remembers the newest line of a (video, user). It starts at that pair's first line that sets NONE or overwrites.
 func (n newestLines) add(number int, set storage.Set) {
 	needed := set.Desired == storage.None || !set.ReplaceBefore.IsZero()
 	if !needed && len(n) == 0 {

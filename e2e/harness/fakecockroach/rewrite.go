@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// rewrite translates one form of CockroachDB's SQL for PostgreSQL.
+// rewrite is a rule that translates one statement or clause of CockroachDB into PostgreSQL's SQL.
 type rewrite struct {
 	pattern *regexp.Regexp
 	// The field [rewrite.whole] is true if the pattern describes an entire statement, not one clause. If such a

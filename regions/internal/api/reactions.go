@@ -26,8 +26,8 @@ type ReactionService struct {
 	cfg      Config
 	videoIDs *regexp.Regexp
 	route    limits.SetFunc // Router.Set, with a bound on visitors' writes
-	// hubs has one hub for each visibility in use. Streams without dislikes have their own hub, which never sees a
-	// dislike and so sends no event for it.
+	// hubs send updated counts to streams. Streams that must not see dislikes have their own hub, so a dislike
+	// causes no event in these streams.
 	hubs map[visibility]*watch.Hub
 }
 

@@ -169,7 +169,7 @@ func TestInvalidateHidesCountsWhilePrimaryIsDown(t *testing.T) {
 	})
 }
 
-// R8
+// R8: if a video is deleted while its counts load, the waiting read must load again and report the deletion.
 func TestInvalidateMakesWaitingCallLoadAgain(t *testing.T) {
 	inFakeTime(t, time.Hour, func(t *testing.T, f fixture) {
 		f.learnHealth()

@@ -82,8 +82,8 @@ func requireToken(token string, next http.Handler) http.Handler {
 	})
 }
 
-// jsonHandler serves a function with a JSON request and a JSON reply. The page causes
-// failures on purpose, so they have status 200: browsers log other statuses as errors.
+// jsonHandler turns serve into a JSON endpoint. It sends serve's errors with status 200, because the Lab provokes
+// these errors on purpose, and browsers log other statuses.
 func jsonHandler[Request, Reply any](serve func(context.Context, Request) (Reply, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request Request

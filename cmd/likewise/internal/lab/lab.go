@@ -51,8 +51,8 @@ type lab struct {
 	fault atomic.Pointer[fault] // nil without a fault
 }
 
-// Serve serves the Lab until ctx ends. It then ends the current fault and repairs
-// the count that the page has changed, so that the demo's final check can pass.
+// Serve serves the Lab until ctx ends. It then ends any injected fault, and repairs any count that an experiment
+// has corrupted, so that the demo's final check can pass.
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	db, err := naive.OpenLab(ctx, cfg.DatabaseURL)
 	if err != nil {
