@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/process"
+
 	"likewise/e2e/compare/service"
 )
 
