@@ -85,10 +85,12 @@ func attacks() map[string]string {
 
 	return map[string]string{
 		"HTTP1 unfinished header": "PUT " + write + host + strings.Join(lines, ""),
+		"HTTP1 250 fields":        "PUT " + write + host + strings.Join(lines[:250], filler[:240]),
 		"HTTP1 slow body":         "PUT " + write + host + "Cookie: " + filler + filler + "\r\nContent-Length: 16000\r\n\r\n" + filler,
 		"HTTP1 stream":            "GET " + watch + host + "Cookie: " + filler + "\r\n\r\n",
 		"HTTP1 unread replies":    strings.Repeat("GET /openapi.json"+host+"\r\n", 200),
 		"HTTP2 many fields":       http2Attack(200, endHeaders|noWindow, "PUT", write, fields...),
+		"HTTP2 250 fields":        http2Attack(200, endHeaders|noWindow, "PUT", write, fields[:2*250]...),
 		"HTTP2 unfinished header": http2Attack(1, 0, "PUT", write, "cookie", strings.Repeat("~", 60_000)),
 		"HTTP2 malformed":         http2Attack(1000, complete|noWindow, "GET", write, append(cookies, "te", "x")...),
 		"HTTP2 slow bodies":       http2Attack(1000, endHeaders, "PUT", write),

@@ -27,6 +27,10 @@ const (
 	maxRecordBytes = 16 << 10
 )
 
+// maxFields is the number of header fields beyond which a request closes its connection. The gateway refuses far fewer
+// fields, but only after net/http has parsed them. A flood of such requests makes garbage faster than Go collects it.
+const maxFields = 256
+
 // The wire format of HTTP/2 (RFC 9113).
 const (
 	preface           = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -100,6 +104,7 @@ type conn struct {
 	held    int           // the sum of all charges
 	pending int           // the charge for requests outside the handler
 	queued  int           // the charge for frames that arrived during the current Write
+	fields  int           // the header lines of the current HTTP/1.1 request
 	evicted int           // what the connection held at its eviction, until Close
 	holder  *list.Element // in Budget.holders while held is not 0
 	busy    bool          // the header of the current HTTP/1.1 request is complete
@@ -132,12 +137,23 @@ func (c *conn) Read(p []byte) (int, error) {
 	} else if !c.busy {
 		c.awaitRoomLocked()
 		c.setLocked(&c.pending, c.pending+2*n+fieldBytes*bytes.Count(input, []byte("\n")))
+
+		header, _, _ := bytes.Cut(input, []byte("\r\n\r\n"))
+		c.fields += bytes.Count(header, []byte("\n"))
+		c.limitFieldsLocked(c.fields)
 	}
 
 	if c.closed {
 		return 0, net.ErrClosed // TLS may have buffered more requests
 	}
 	return n, err
+}
+
+// limitFieldsLocked enforces maxFields. It spares a proxy's connection, which also carries the calls of other users.
+func (c *conn) limitFieldsLocked(fields int) {
+	if fields > maxFields && !c.trusted && !c.closed {
+		c.budget.evictLocked(c)
+	}
 }
 
 // scanFramesLocked charges for each HTTP/2 frame whose header ends in input.
