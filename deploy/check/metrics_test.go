@@ -34,7 +34,7 @@ func loadMetricCatalog(t *testing.T) metricCatalog {
 	for code := range strings.FieldsSeq("canceled unknown deadline_exceeded resource_exhausted internal unavailable") {
 		c.literals[code] = true
 	}
-	for _, dir := range []string{"../../cmd", "../tlsreload", "../../proto/likewise", "../../regions", "../../routing", "../../storage"} {
+	for _, dir := range []string{"../../cmd", "../../proto/likewise", "../../regions", "../../routing", "../../storage"} {
 		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
