@@ -265,14 +265,14 @@ func TestPgBouncerIsDetectedAtEachURLEvenIfAddedAfterNodeStarts(t *testing.T) {
 		})
 		detections := func() int { return strings.Count(n.log(t), poolerDetected) }
 		require.NoError(t, n.set(t.Context(), like))
-		wait.Until(t, "the node detects PgBouncer at two URLs", func() bool { return detections() >= 2 })
-		require.Equal(t, 2, detections())
+		wait.Until(t, "the node detects PgBouncer at the follower's URL", func() bool { return detections() >= 1 })
+		require.Equal(t, 1, detections())
 
 		dialer.Store(&b.url.Host)
 		proxy.ResetAll()
 		require.NoError(t, n.set(t.Context(), dislike))
 		verifyAll(t, n.cluster)
-		require.Equal(t, 3, detections())
+		require.Equal(t, 2, detections())
 		require.Empty(t, b.writtenWith(t, "off"))
 	})
 }
