@@ -271,6 +271,10 @@ func TestPgBouncerIsDetectedAtEachURLEvenIfAddedAfterNodeStarts(t *testing.T) {
 		dialer.Store(&b.url.Host)
 		proxy.ResetAll()
 		require.NoError(t, n.set(t.Context(), dislike))
+		wait.Until(t, "the node has replaced its reset read connections", func() bool {
+			_, err := n.counts(t.Context(), durationpb.New(0))
+			return err == nil
+		})
 		verifyAll(t, n.cluster)
 		require.Equal(t, 2, detections())
 		require.Empty(t, b.writtenWith(t, "off"))
