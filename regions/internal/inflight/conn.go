@@ -27,8 +27,9 @@ const (
 	maxRecordBytes = 16 << 10
 )
 
-// maxFields is the number of header fields beyond which a request closes its connection. The gateway refuses far fewer
-// fields, but only after net/http has parsed them. A flood of such requests makes garbage faster than Go collects it.
+// maxFields is the number of header fields beyond which an HTTP/1.1 request closes its connection, before net/http
+// parses them. HTTP/2 has no such limit: its fields are known only after parsing, and closing the connection would
+// free the network's share for the next such request.
 const maxFields = 256
 
 // The wire format of HTTP/2 (RFC 9113).
@@ -140,20 +141,15 @@ func (c *conn) Read(p []byte) (int, error) {
 
 		header, _, _ := bytes.Cut(input, []byte("\r\n\r\n"))
 		c.fields += bytes.Count(header, []byte("\n"))
-		c.limitFieldsLocked(c.fields)
+		if c.fields > maxFields && !c.trusted && !c.closed {
+			c.budget.evictLocked(c)
+		}
 	}
 
 	if c.closed {
 		return 0, net.ErrClosed // TLS may have buffered more requests
 	}
 	return n, err
-}
-
-// limitFieldsLocked enforces maxFields. It spares a proxy's connection, which also carries the calls of other users.
-func (c *conn) limitFieldsLocked(fields int) {
-	if fields > maxFields && !c.trusted && !c.closed {
-		c.budget.evictLocked(c)
-	}
 }
 
 // scanFramesLocked charges for each HTTP/2 frame whose header ends in input.

@@ -86,9 +86,7 @@ func Handler(next http.Handler) http.Handler {
 func (c *conn) start(r *http.Request) *request {
 	size := requestBytes + len(r.Method) + len(r.Host) + 2*len(r.RequestURI) + fieldBytes*len(r.Trailer)
 	size += int(min(r.ContentLength, maxRecordBytes)) // HTTP/2 allocates this buffer for the first byte of the body
-	fields := len(r.Trailer)
 	for name, values := range r.Header {
-		fields += len(values)
 		for _, value := range values {
 			size += fieldBytes + len(name) + len(value)
 		}
@@ -106,8 +104,6 @@ func (c *conn) start(r *http.Request) *request {
 	c.setLocked(&c.pending, max(c.pending-headerBlockBytes, 0))
 	c.busy = r.ProtoMajor == 1
 	c.fields = 0
-	c.limitFieldsLocked(fields)
-
 	return account
 }
 
