@@ -10,7 +10,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// Most tests of this package end with an audit, so the audit must notice a damaged database.
+// Most tests of this package end with an audit, which compares the change log, the reactions and the counts. Those
+// tests rely on the audit to notice tables that disagree.
 func TestAuditDetectsCorruption(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]struct {

@@ -45,7 +45,8 @@ func durableStore(b *testing.B) *sqlstore.Store {
 	b.Cleanup(func() { require.NoError(b, server.Close(context.WithoutCancel(b.Context()))) })
 
 	s := storagetest.Open(b, server.URL("postgres"), func(cfg *sqlstore.Config) {
-		cfg.Committer.ColdSlot = func(storage.Slot) storage.Slot { return 0 } // as in a node
+		// As in a deployment with one region, a video with few writes keeps its counts in a single row.
+		cfg.Committer.ColdSlot = func(storage.Slot) storage.Slot { return 0 }
 	})
 	require.NoError(b, s.Schema.Migrate(b.Context(), schema.Spec{Homes: storagetest.HomesOf("eu")}))
 

@@ -85,7 +85,9 @@ func TestCockroachWriteReportsPersistentErrors(t *testing.T) { // R43
 		s := open(t, e.url, oneWorker)
 		write, _ := conditionalWrite(t, s)
 		e.Inject(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
-		wait.Until(t, "the write is refused as unavailable", func() bool { // the store refuses the write only in the last 300 ms, which a stalled process can miss
+		// The store returns UnavailableError only in the last 300 ms before the write's deadline. On a busy machine the
+		// store can miss that window and return DeadlineExceeded, so the test retries.
+		wait.Until(t, "the write is refused as unavailable", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 			defer cancel()
 			_, err := s.Set(ctx, write)
@@ -110,7 +112,8 @@ func TestCockroachWriteReportsPersistentErrors(t *testing.T) { // R43
 	})
 }
 
-// The alert LikewiseNegativeCountRefused reads this metric.
+// A write that would make a count negative fails, and increments the metric behind the alert
+// LikewiseNegativeCountRefused.
 func TestCockroachRefusedNegativeCountIsReported(t *testing.T) {
 	t.Parallel()
 	e, registry := onCockroach(t), prometheus.NewRegistry()

@@ -34,9 +34,9 @@ func (e *emulated) readAt(n int, substring string) (times []string) {
 
 const newest = "follower_read_timestamp()"
 
-// R42, R43: on CockroachDB, counts are follower reads. A partitioned region keeps reading as
-// of its last readable second, without making callers wait. It reads fresh counts again after
-// the partition heals. The emulator imitates the behaviour of replicas.
+// R42, R43: on CockroachDB, a node reads counts from the replicas in its own region. During a network partition these
+// replicas get no updates. The node then serves counts at an older timestamp that the replicas can answer without
+// waiting. After the partition heals, the node serves fresh counts again.
 func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	t.Parallel()
 	const staleness, offset = time.Second, 250 * time.Millisecond
@@ -57,11 +57,13 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	require.Equal(t, newest, e.readAt(0, "")[0])
 	require.False(t, b.DB.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
 
-	// A node in a partitioned region may be unable to log in, so its probes must not close connections.
+	// Refuse new connections, as a partitioned region may. The test then fails if the store's health checks close the
+	// existing connections.
 	e.Inject(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
 	e.Freeze()
 	cut, frozen := b.now(t), len(e.Sent())
-	// When the second probe after the freeze begins, the result of the first probe is in effect.
+	// The store's health checks (probes) run one after another. So when a second probe begins, the store has processed
+	// the first probe that ran during the partition.
 	wait.Until(t, "two probes begin", func() bool { return len(e.readAt(frozen, newest)) > 1 })
 	b.awaitState(t, counts.FollowerLagging)
 	asked, failed := len(e.Sent()), b.metric(t, "likewise_storage_follower_reads_total", "failed")
@@ -73,7 +75,7 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 		second := many[0].AsOf.Add(offset + time.Microsecond)
 		require.Equal(t, second.Truncate(time.Second), second, "a whole second")
 	}
-	// Requests do not try the newest timestamp, so callers wait for no timeout.
+	// No follower read failed. So no request first tried the newest timestamp, which times out during the partition.
 	require.GreaterOrEqual(t, len(e.readAt(asked, "")), 20)
 	require.InDelta(t, failed, b.metric(t, "likewise_storage_follower_reads_total", "failed"), 0)
 	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
@@ -84,8 +86,8 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	b.awaitState(t, counts.FollowerUp)
 }
 
-// awaitFollowerCounts retries until the follower returns the counts. Under load, one probe may
-// find no readable timestamp; the next probe then finds one.
+// awaitFollowerCounts retries until the follower returns the counts. On a busy machine the follower's health check can
+// time out, and follower reads then fail until the next check.
 func awaitFollowerCounts(t *testing.T, s *sqlstore.Store, videos ...storage.VideoID) (got []storage.CountShards) {
 	t.Helper()
 	wait.Until(t, "the follower answers", func() bool {

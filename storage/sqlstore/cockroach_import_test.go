@@ -20,7 +20,8 @@ import (
 	"likewise/storage/transfer"
 )
 
-// deploy/docs/cockroachdb.md states these numbers.
+// An import takes two round trips for each transaction, and runs one transaction at a time in each region. If these
+// numbers change, update deploy/docs/cockroachdb.md.
 func TestCockroachImportWritesOneSlotOfARegionAtATime(t *testing.T) { // R42, R58
 	t.Parallel()
 	e, network := onCockroach(t), wan.New(wan.Uniform(150*time.Millisecond))
@@ -32,7 +33,8 @@ func TestCockroachImportWritesOneSlotOfARegionAtATime(t *testing.T) { // R42, R5
 
 	slots := []storage.Slot{0, 40, 100, 101, 200, 255} // two in each region
 	file, slotOfUser := "user_id,video_id,reaction,created_at\n", map[storage.UserID]storage.Slot{}
-	for i := range 32 * len(slots) { // a full transaction for each slot
+	// Each slot gets 32 reactions, the most that one transaction writes with CockroachDB's default settings.
+	for i := range 32 * len(slots) {
 		file += fmt.Sprintf("%d,cat,1,2020-01-01\n", i)
 		slotOfUser[storage.UserID(fmt.Sprint(i))] = slots[i%len(slots)]
 	}

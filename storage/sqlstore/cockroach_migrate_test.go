@@ -36,8 +36,8 @@ func TestCockroachMigrateKeepsOperatorSettings(t *testing.T) {
 	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
 }
 
-// A stored placement does not mean that the migration finished. A second run applies the
-// remaining steps.
+// The first migration fails late, at a CONFIGURE ZONE statement. The second migration must apply the remaining steps,
+// although the tables already exist.
 func TestCockroachResumedMigrateConfiguresZones(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
@@ -49,7 +49,8 @@ func TestCockroachResumedMigrateConfiguresZones(t *testing.T) {
 	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
 }
 
-// An operator may have created the database with its regions and its survival goal.
+// An operator may have configured the database to survive a region failure. Migrate lowers that setting to zone failure
+// only if the caller asks for it.
 func TestCockroachMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 	t.Parallel()
 	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION IF NOT EXISTS "us"`, `ADD REGION IF NOT EXISTS "ap"`}

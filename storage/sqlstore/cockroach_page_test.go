@@ -21,8 +21,8 @@ import (
 
 const followerSnapshot = "BEGIN READ ONLY AS OF SYSTEM TIME"
 
-// readsOf describes the round trips that contain substring, except for the first n round trips. A round trip
-// is "follower" if it is a whole transaction in the past, and otherwise "strong".
+// readsOf classifies the round trips whose SQL contains substring, skipping the first n round trips. It returns
+// "follower" for an AS OF SYSTEM TIME transaction, and "strong" for any other round trip.
 func (e *emulated) readsOf(n int, substring string) (kinds []string) {
 	for _, trip := range e.RoundTrips()[n:] {
 		switch {
@@ -36,7 +36,8 @@ func (e *emulated) readsOf(n int, substring string) (kinds []string) {
 	return kinds
 }
 
-// R15, R42: only a strong read can wait for a counter shard's writer.
+// R15, R42: on CockroachDB, a strong read of a counter row waits for any transaction that is writing the row. To avoid
+// that wait, GetWithCounts reads counters only if the user has just reacted, and prefers a follower read.
 func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -61,11 +62,13 @@ func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, got.Source, "the primary replaces a follower that fails")
 
-	s.DB.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour)) // as after a restore
+	// Make the store distrust the follower's snapshots, as it does just after a database restore.
+	s.DB.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour))
 	requireTrips(reactedAt, storage.Follower, "strong", "strong")
 }
 
-// R15: the emulator has no old snapshots. So the test changes the rows between the page's two reads.
+// R15: GetWithCounts reads the user's reaction, and then reads counts from a snapshot that may be older or newer. The
+// emulator cannot read past snapshots, so the test imitates each snapshot by editing the rows between the two reads.
 func TestCockroachPageCountsOwnReactionOnceInSnapshotOfAnyAge(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

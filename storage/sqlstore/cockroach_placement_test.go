@@ -15,7 +15,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// awaitRegionColumn waits until the store has loaded a placement, so that its writes filter by the column.
+// awaitRegionColumn repeats a write until the write's SQL filters by the given region column. The store adds that
+// filter once it has loaded the placement (the region of each slot's rows).
 func (e *emulated) awaitRegionColumn(t *testing.T, s *sqlstore.Store, column string) {
 	t.Helper()
 	wait.Until(t, "writes filter by "+column, func() bool {
@@ -25,8 +26,8 @@ func (e *emulated) awaitRegionColumn(t *testing.T, s *sqlstore.Store, column str
 	})
 }
 
-// An unreadable placement only makes query plans more expensive: writes name no region until
-// the store has loaded the placement.
+// Writes succeed while the store cannot read the placement (the region of each slot's rows). Their SQL then lacks the
+// filter by region, which is only an optimization.
 func TestCockroachWritesSucceedWithoutPlacement(t *testing.T) { // R42, R43
 	t.Parallel()
 	for name, inject := range map[string]func(*testing.T, *emulated) (heal func()){
@@ -98,8 +99,8 @@ func TestCockroachWritesNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	storagetest.Audit(t, e.direct)
 }
 
-// The placement changes without the node's knowledge. First the region column in the node's
-// statements disappears. Later a new placement becomes current.
+// Moving rows between regions replaces the column home_region by home_region_2. A node that still uses the old column
+// must retry its writes without that column, and must later start to use the new column.
 func TestCockroachWriteRetriesAfterRegionColumnIsDropped(t *testing.T) { // R42
 	t.Parallel()
 	e := onCockroach(t)
@@ -127,8 +128,8 @@ func TestCockroachWriteRetriesAfterRegionColumnIsDropped(t *testing.T) { // R42
 	storagetest.Audit(t, e.direct)
 }
 
-// The region column disagrees with the placement. A query by region and slot misses the
-// head, and the retry by slot alone finds it.
+// The store expects each slot's rows in the wrong region. So the query that locks the slot's head row by region and
+// slot finds nothing. The write must retry without the region filter.
 func TestCockroachWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -146,15 +147,16 @@ func TestCockroachWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 	require.NotContains(t, heads[1], "home_region")
 	storagetest.Audit(t, e.direct)
 
-	// A head that exists in no region still causes ErrStaleMap.
+	// If the slot's row is missing altogether, the retry without a region filter fails too, and Set returns
+	// ErrStaleMap.
 	_, err = conn.Exec(t.Context(), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "bob")))
 	require.NoError(t, err)
 	_, err = s.Set(t.Context(), set("cat", "bob", storage.Like))
 	require.ErrorIs(t, err, storage.ErrStaleMap)
 }
 
-// The region column disappears between a COMMIT with an unknown outcome and the lookup of
-// that outcome.
+// The store does not know whether a COMMIT succeeded, and runs a query to find out. The store must get the answer even
+// if the region column in that query has meanwhile disappeared.
 func TestCockroachOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	t.Parallel()
 	e := onCockroach(t)
@@ -175,13 +177,15 @@ func TestCockroachOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	storagetest.Audit(t, e.direct)
 }
 
-// A reaction to a cold video is counted in the region that stores its row, regardless of
-// which region serves the slot.
+// A video with few writes (a cold video) has one counter row in each region. A write must update the counter row in the
+// region that stores the reaction's row, even if a node of another region handles the write.
 func TestCockroachColdVideoIsCountedInRegionOfRow(t *testing.T) { // R42
 	t.Parallel()
 	e := onCockroach(t)
 	elsewhere := func(c *sqlstore.Config) {
-		c.Committer.ColdSlot = func(storage.Slot) storage.Slot { return 255 } // a slot of the serving region, as a topology may choose
+		// Ask for counter shard 255 for every write, although most reactions are stored in another region than that
+		// shard.
+		c.Committer.ColdSlot = func(storage.Slot) storage.Slot { return 255 }
 	}
 	s := e.open(t, elsewhere)
 	sqlstore.KeepCold(s)

@@ -41,8 +41,8 @@ func TestCockroachScenarios(t *testing.T) {
 	}
 }
 
-// A write waits for a head that another transaction then updates. The write's transaction
-// restarts, because PostgreSQL's SERIALIZABLE is stricter here than CockroachDB's.
+// A write waits for a row lock, and the lock's holder updates the row. The emulator runs on PostgreSQL, which then
+// reports a serialization failure. The store must retry the write's transaction.
 func TestCockroachSerializableTransactionRestartsAfterLockWait(t *testing.T) { // R41
 	t.Parallel()
 	e := onCockroach(t, func(o *fakecockroach.Options) { o.Serializable = true })
@@ -66,7 +66,8 @@ func TestCockroachModel(t *testing.T) { // R9, R10, R22
 	ctx := t.Context()
 	rapid.Check(t, func(t *rapid.T) {
 		if runs++; runs > 20 {
-			return // enough in this dialect: the same model runs a hundred times on PostgreSQL
+			// Twenty random runs suffice here, because TestSetAndGetFollowTheModel makes 100 such runs on PostgreSQL.
+			return
 		}
 		video := storage.VideoID(fmt.Sprintf("run-%d", runs))
 		r := &register{keys: map[string]remembered{}}

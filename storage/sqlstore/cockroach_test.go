@@ -28,8 +28,8 @@ type emulated struct {
 	direct string // connects to PostgreSQL directly, for inspection
 }
 
-// onCockroach creates a migrated database behind the emulator. The test fails if the emulator
-// rejects a statement that no rule told it to reject.
+// onCockroach creates a migrated database behind the CockroachDB emulator. The test fails if the emulator rejects a
+// statement, unless the test injected that error.
 func onCockroach(t *testing.T, options ...func(*fakecockroach.Options)) *emulated {
 	t.Helper()
 	return emulate(t, storagetest.Copy(t, "emulated CockroachDB", migrateEmulated), options...)
@@ -88,10 +88,12 @@ func (e *emulated) open(t *testing.T, options ...storagetest.Option) *sqlstore.S
 	return storagetest.Open(t, e.url, append([]storagetest.Option{few}, options...)...)
 }
 
-// database returns e's URLs in the form that scenarios take.
+// database returns the URL through the emulator and the direct URL, for test scenarios that also run on plain
+// PostgreSQL.
 func (e *emulated) database() database { return database{e.url, e.direct} }
 
-// The store runs one statement at a time for each set of regions. The first statement hangs, as if its region were down.
+// A read of one region's rows hangs, as if that region were down. A read of another region's rows must not queue behind
+// the hanging read.
 func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -111,7 +113,8 @@ func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	require.NoError(t, <-stalled)
 }
 
-// R46: RESTORE replaces each table by a table with another id.
+// R46: CockroachDB's RESTORE recreates each table with a new table id. The store detects a restore by that id, so the
+// test imitates a restore by recreating a table.
 func TestCockroachRestoreChangesIdentity(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -130,7 +133,7 @@ func TestCockroachRestoreChangesIdentity(t *testing.T) {
 	}))
 }
 
-// deploy/docs/databases.md states this number.
+// If a node's maximum number of connections changes, update deploy/docs/databases.md.
 func TestCockroachMaxConnectionsPerNode(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 215, sqlstore.Connections(storagetest.Open(t, onCockroach(t).url)))

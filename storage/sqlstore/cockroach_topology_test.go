@@ -140,8 +140,8 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	require.Positive(t, strings.Count(sent, "WHERE home_region_2 = '"), "later writes used the new region column")
 }
 
-// A plan resumes a pending placement only if that placement matches the plan's target.
-// Otherwise the plan uses a new placement number.
+// Each move of rows between regions gets a number, which names its region column, as in home_region_2. After a move is
+// abandoned halfway, a move to different regions must take a new number, and not reuse the abandoned column.
 func TestCockroachAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)

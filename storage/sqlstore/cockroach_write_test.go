@@ -56,7 +56,8 @@ func likeConcurrently(t *testing.T, s *sqlstore.Store, video storage.VideoID, us
 	}
 }
 
-// R8: SetVideoState locks and releases each head once. A retry for one head does not repeat the other heads.
+// R8: SetVideoState waits for in-flight writes by locking each slot's head row in a separate transaction. If one of
+// these transactions fails, SetVideoState retries only that transaction.
 func TestCockroachSetVideoStateLocksHeadsOneByOne(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
@@ -80,7 +81,7 @@ func TestCockroachSetVideoStateLocksHeadsOneByOne(t *testing.T) {
 	require.ErrorAs(t, err, &state)
 }
 
-// largestBatch is the upper bound of the highest bucket that a batch fell into.
+// largestBatch returns the upper bound, in writes, of the highest non-empty bucket in the histogram of batch sizes.
 func largestBatch(t *testing.T, registry *prometheus.Registry) (bound float64) {
 	t.Helper()
 	families, err := registry.Gather()
@@ -99,8 +100,9 @@ func largestBatch(t *testing.T, registry *prometheus.Registry) (bound float64) {
 	return bound
 }
 
-// likeInOneSlot opens a store and queues 100 likes for one slot at once.
-// It returns the size of the largest batch and the number of pipelining warnings.
+// likeInOneSlot opens a store and queues 100 likes for one slot at once. It returns the number of writes in the largest
+// batch, rounded up to a histogram bucket. It also counts the logged warnings that CockroachDB's write pipelining limit
+// is too low.
 func likeInOneSlot(t *testing.T, e *emulated) (largest float64, warnings int) {
 	t.Helper()
 	core, logs := observer.New(zap.WarnLevel)
@@ -132,7 +134,7 @@ func TestCockroachBatchesStayWithinPipeliningLimit(t *testing.T) {
 	require.Zero(t, warnings)
 }
 
-// When a gateway drains, the store reconnects to another gateway, and no caller gets an error.
+// When a CockroachDB node shuts down gracefully, the store reconnects to another node, and no caller gets an error.
 func TestCockroachGatewayDrainCausesNoErrors(t *testing.T) { // R44
 	t.Parallel()
 	e := onCockroach(t)

@@ -17,8 +17,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// Another transaction locks more heads of a batch than the committer has connections for retries.
-// After the batch's lock timeout, the writes to the unlocked slots commit without the others.
+// A batch writes to 40 slots while another transaction locks 8 of them, enough to block every connection for retries.
+// After the batch's lock timeout, the writes to the 32 unlocked slots must still commit.
 func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "a batch on CockroachDB has only one slot")
@@ -48,7 +48,8 @@ func TestFullQueueRejectsImmediately(t *testing.T) { // R54
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url, oneWorker, func(c *sqlstore.Config) { c.Committer.QueueLimit = 5 })
 	release := holdHead(t, url, 7)
-	users := usersOf("cat", 7, 21) // a write to another slot could leave the queue
+	// All writes go to the locked slot 7, so that none can commit and free a place in the queue.
+	users := usersOf("cat", 7, 21)
 	blocked := setAsync(t.Context(), store, set("cat", users[0], storage.Like))
 	awaitLockWaits(t, url, 1)
 	ended := make(chan error, 20)
@@ -104,7 +105,8 @@ func TestExpiredIdempotencyKeyCanBeReused(t *testing.T) { // R9
 	})
 }
 
-// The alert LikewiseNegativeCountRefused reads the metric.
+// If a stored count is wrongly 0, undoing a like fails instead of leaving the count at 0. The failure increments the
+// metric behind the alert LikewiseNegativeCountRefused.
 func TestDriftedCountIsNotClamped(t *testing.T) { // R26, R52
 	t.Parallel()
 	for name, corruption := range map[string]string{

@@ -68,7 +68,7 @@ func TestNoWriteCommitsAfterVideoIsDisabled(t *testing.T) { // R8
 	}
 }
 
-// R9: a caller that gives up before COMMIT is told that nothing was written, and nothing is.
+// R9: if a caller cancels its write before COMMIT, the write is not applied, and the error is not ErrOutcomeUnknown.
 func TestWriteAbandonedBeforeCommitIsNotApplied(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_stat_activity")
@@ -80,7 +80,8 @@ func TestMissingHeadIsAStaleMap(t *testing.T) {
 	require.Empty(t, missingHead(t, onPostgreSQL(t)))
 }
 
-// R28: a missing change log entry does not prove that its transaction failed, because a sweeper may have deleted it.
+// R28: LookUp finds out whether a transaction committed by searching the change log for the transaction's entries. If
+// the retention job has deleted that part of the log, LookUp must return an error instead of "not committed".
 func TestLookUpOfDeletedChangeIsAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)

@@ -233,7 +233,8 @@ func selfSigned(t *testing.T) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// deploy/docs/postgresql.md states this number, because operators must set max_connections.
+// If a node's maximum number of connections changes, update deploy/docs/postgresql.md. Operators size max_connections
+// by it.
 func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "a node opens more connections to CockroachDB")
@@ -243,7 +244,8 @@ func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{
-		"postgres://ann:12/" + password + "@db/likewise", // the host would be ann, its port 12, the rest the database
+		// With an unescaped slash in the password, a URL parser reads "ann:12" as host and port.
+		"postgres://ann:12/" + password + "@db/likewise",
 		"postgres://ann:pa/" + password + "@db/likewise",
 		"postgres://ann:" + password + "@db:port/likewise",
 		"http://ann:" + password + "@db/likewise",

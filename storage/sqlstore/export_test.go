@@ -19,8 +19,8 @@ func Connections(s *Store) int {
 	return sum
 }
 
-// KeepCold disables hot-video detection, so every video is counted in its cold slot. It must
-// be called before the Store is used.
+// KeepCold stops the Store from spreading a busy video's counts over more counter shards. Call KeepCold before using
+// the Store.
 func KeepCold(s *Store) {
 	s.runner.KeepCold()
 }
@@ -38,8 +38,8 @@ func Statements() (map[string]string, error) {
 // WithDefaults replaces the zero fields of a Config with their defaults.
 func WithDefaults(c Config) Config { return c.withDefaults() }
 
-// AfterSharedRead calls hook after each shared read statement has run on the database, before its callers get their
-// rows. users has the user of each of the statement's keys. It must be called before the Store is used.
+// AfterSharedRead calls hook after each query that reads reactions for a batch of callers, before the callers get their
+// rows. users holds the user id of each requested reaction. Call AfterSharedRead before using the Store.
 func AfterSharedRead(s *Store, hook func(ctx context.Context, users []string)) {
 	s.queueFor(nil).query = func(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 		rows, err := s.queryReactions(ctx, keys)
@@ -48,7 +48,7 @@ func AfterSharedRead(s *Store, hook func(ctx context.Context, users []string)) {
 	}
 }
 
-// SharedReadCallers returns the number of callers that wait for the newest shared read statement.
+// SharedReadCallers returns the number of callers in the newest batch of reaction reads.
 func SharedReadCallers(s *Store) int {
 	q := s.queueFor(nil)
 	q.mu.Lock()
@@ -56,7 +56,7 @@ func SharedReadCallers(s *Store) int {
 	return q.newest.callers
 }
 
-// NewestSharedRead identifies the newest shared read statement.
+// NewestSharedRead returns the newest batch of reaction reads. Tests compare two results to detect a new batch.
 func NewestSharedRead(s *Store) any {
 	q := s.queueFor(nil)
 	q.mu.Lock()

@@ -54,7 +54,9 @@ func commitWithoutStandby(t *testing.T, options ...storagetest.Option) (s *sqlst
 	server, primaryURL := dedicatedServer(t)
 	s, conn = storagetest.Open(t, primaryURL, options...), storagetest.Conn(t, primaryURL)
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
-	storagetest.Exec(t, conn, "CHECKPOINT") // commits wait only after the checkpointer has read the setting
+	// synchronous_standby_names takes effect only after the checkpointer process has reloaded it. CHECKPOINT waits for
+	// that process.
+	storagetest.Exec(t, conn, "CHECKPOINT")
 	reply = setAsync(t.Context(), s, set("cat", "bob", storage.Like))
 	wait.Until(t, "the commit waits for a standby", func() bool { return storagetest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0 })
 	return s, conn, reply, func() {
@@ -66,8 +68,8 @@ func commitWithoutStandby(t *testing.T, options ...storagetest.Option) (s *sqlst
 
 const replicationWaits = " FROM pg_stat_activity WHERE application_name = 'likewise-write' AND wait_event = 'SyncRep'"
 
-// unreplicated cancels a commit's wait for a missing standby. PostgreSQL reports such a commit as a
-// success, with a warning.
+// unreplicated cancels a commit's wait for a missing synchronous standby. PostgreSQL then reports success, with only a
+// warning. unreplicated returns a violation if the store acknowledges that write, which no standby has.
 func unreplicated(t *testing.T) []string {
 	_, conn, reply, finish := commitWithoutStandby(t)
 	defer finish()
@@ -89,8 +91,9 @@ func TestUnreplicatedCommitIsNotVisible(t *testing.T) {
 	require.Empty(t, unreplicatedRead(t))
 }
 
-// unreplicatedRead makes a commit wait for a missing standby until the node has closed the connection.
-// Each outcome lookup then waits for the commit's lock and times out too. Reads must not see the write.
+// unreplicatedRead makes a COMMIT wait for a missing synchronous standby until the store times out and disconnects. The
+// store's queries for the COMMIT's outcome then block on the transaction's row lock. unreplicatedRead returns a
+// violation if a read sees the write during that time.
 func unreplicatedRead(t *testing.T) (found []string) {
 	s, conn, _, finish := commitWithoutStandby(t, func(c *sqlstore.Config) { c.Timeouts.Attempt = time.Second })
 	defer finish()
@@ -138,7 +141,8 @@ func stalePrimaryReturns(t *testing.T) []string {
 		return err == nil || errors.Is(err, pgsession.ErrReplaced)
 	})
 	ctx := t.Context()
-	if err != nil { // the store retries a write until ctx ends
+	// The store has rejected the old primary, so it would retry the next write forever without a deadline.
+	if err != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, 500*time.Millisecond)
 		defer cancel()
@@ -149,8 +153,8 @@ func stalePrimaryReturns(t *testing.T) []string {
 	return nil
 }
 
-// R46: the follower's URL lists all servers. The store skips the primary, and leaves a standby that
-// is promoted, although the promotion closes no connection.
+// R46: FollowerURL lists all servers, and the store must choose a standby among them. When that standby is promoted,
+// the store must switch to another standby, although the existing connections still work.
 func TestFailoverMovesFollowerReadsToAnotherStandby(t *testing.T) {
 	t.Parallel()
 	server, primaryURL := dedicatedServer(t)

@@ -64,7 +64,8 @@ func (b followerFixture) metric(t *testing.T, name, label string) float64 {
 		}
 		for _, m := range family.GetMetric() {
 			if label == "" || m.GetLabel()[0].GetValue() == label {
-				return m.GetGauge().GetValue() + m.GetCounter().GetValue() // the getter of the other type returns 0
+				// The metric is either a gauge or a counter, so one of the two terms is 0.
+				return m.GetGauge().GetValue() + m.GetCounter().GetValue()
 			}
 		}
 	}

@@ -20,8 +20,8 @@ func lastHeartbeat(t *testing.T, conn *pgx.Conn) (beat time.Time) {
 	return beat
 }
 
-// A heartbeat update that waited for a concurrent update checks the newly committed heartbeat,
-// not the older one in its snapshot. It therefore writes nothing.
+// Two sessions update the heartbeat row at once. After waiting for the row lock, the second UPDATE must see that the
+// first has just stored a fresh time, and must skip its own write.
 func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there is no heartbeat on CockroachDB")

@@ -38,7 +38,8 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	require.NoError(t, err)
 	require.Equal(t, s.Identity(), strong.Identity)
 	var f findings
-	wait.Until(t, "the standby answers, or is refused for its identity", func() bool { // a timeout says nothing about the identity
+	// Retry after other errors, such as a timeout: they do not show whether the store has noticed the data loss.
+	wait.Until(t, "the standby answers, or is refused for its identity", func() bool {
 		stale, err := s.CountShards(t.Context(), storage.Follower, "cat")
 		if err == nil {
 			f.add("the standby shows %v, which the primary has lost", sum(stale))
@@ -54,7 +55,8 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	return f
 }
 
-// R46: a restart must change the database's identity even if the node may not read the WAL timeline, as on managed servers.
+// R46: managed servers may forbid reading the WAL timeline, which reveals a failover or a restore. A restart must still
+// change Store.Identity, the value that signals that writes may be lost.
 func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	t.Parallel()
 	server, here := dedicatedServer(t)

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
+	// slotsPerStatement is how many slots one query of ListByVideo covers. It bounds the query's cost, because
+	// CockroachDB may read up to LIMIT rows from every slot before it applies the overall LIMIT.
 	slotsPerStatement = 16
-	// maxRowsPerStatement limits the page size, which doubles while a list skips the rows of undone reactions.
+	// maxRowsPerStatement caps the LIMIT of a list query. ListByVideo discards the rows of undone reactions, and
+	// doubles its LIMIT whenever too few rows remain to fill the page.
 	maxRowsPerStatement = 10_000
 )
 

@@ -11,7 +11,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// The runs of tombstones are longer than a page. One statement reads up to slot 15, and the next starts at slot 16.
+// The data has more consecutive undone reactions (tombstones) than fit in a page. It also has rows in slots 15 and 16,
+// on both sides of the boundary between two queries of ListByVideo.
 func TestListByVideoListsEachReactionOnceBetweenTombstones(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)

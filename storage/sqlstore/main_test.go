@@ -23,8 +23,8 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// slotOf hashes a key to a slot. Any pure function works, because storage gets the slot from
-// its caller.
+// slotOf hashes a video and a user to a slot. The hash need not match the production hash, because the store never
+// computes a slot itself.
 func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
 	sum := 0
 	for _, b := range []byte(string(video) + "\x00" + string(user)) {
@@ -82,7 +82,7 @@ func holdHead(t *testing.T, url string, slot storage.Slot) (release func()) {
 	return func() { require.NoError(t, tx.Rollback(t.Context())) }
 }
 
-// open starts a store and loads the placement of rows.
+// open starts a store, and makes it load which region stores each slot's rows.
 func open(t *testing.T, url string, options ...storagetest.Option) *sqlstore.Store {
 	t.Helper()
 	s := storagetest.Open(t, url, options...)
@@ -131,7 +131,9 @@ func count(t *testing.T, url, query string) int64 {
 func lockWaits(t *testing.T, conn *pgx.Conn) int {
 	t.Helper()
 	if storagetest.OnCockroachDB() {
-		return math.MaxInt // a real cluster has no such view, so the order of events is not forced there
+		// CockroachDB does not show lock waits in pg_stat_activity. MaxInt lets callers that poll for lock waits
+		// continue at once.
+		return math.MaxInt
 	}
 	return int(storagetest.Number(t, conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"))
 }

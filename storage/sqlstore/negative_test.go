@@ -13,7 +13,8 @@ import (
 	"likewise/storage/guard"
 )
 
-// negativeControl is a scenario that must report a violation while some guards are off.
+// negativeControl proves that a test scenario can fail: with the listed safety checks (guards) off, the scenario must
+// report a violation.
 type negativeControl struct {
 	off []*bool
 	run scenario

@@ -20,7 +20,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R42: the store has the default pool, and a round trip takes 150 ms. Every eighth user has a recent reaction.
+// R42: with the default pool size and a 150 ms round trip to the database, the store serves 1000 GetWithCounts calls a
+// second. Every eighth user has just reacted, so that user's calls need a second query for fresh counts.
 func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
 	direct, err := url.Parse(storagetest.EmptyURL(t))
@@ -40,7 +41,8 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	}
 
 	defer proxy.Arm(pgproxy.Delay(75 * time.Millisecond)).Heal()
-	start := time.Now().Add(2 * time.Second) // the pool first opens its connections
+	// Measure only after a warm-up, in which the pool opens its connections.
+	start := time.Now().Add(2 * time.Second)
 	end := start.Add(seconds * time.Second)
 	var pages, recent atomic.Int64
 	var clients sync.WaitGroup
@@ -62,7 +64,8 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	}
 	clients.Wait()
 	t.Logf("%d pages a second, %d of them after a recent reaction", pages.Load()/seconds, recent.Load()/seconds)
-	if !testing.Short() { // the short form of tier 3 shares the machine with other tests
+	// With -short, other tests run on the machine at the same time, so the throughput is too unreliable to check.
+	if !testing.Short() {
 		require.GreaterOrEqual(t, pages.Load(), int64(1000*seconds))
 		require.GreaterOrEqual(t, recent.Load(), int64(50*seconds))
 	}

@@ -16,13 +16,13 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// offPath are the statements that no request waits for.
+// offPath names SQL statements that no client request runs, and that may therefore scan whole tables.
 func offPath() []string {
 	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up"}
 }
 
-// onReadConnections are the statements of the request path that read outside a
-// transaction. All others run on connections that write.
+// onReadConnections names the SQL statements whose plans are checked with the read pool's session settings. All other
+// statements are checked with the write pool's settings.
 func onReadConnections() []string {
 	return []string{"read_own_reactions", "read_many_counter_shards", "read_reactions_with_counts"}
 }
@@ -32,12 +32,13 @@ func ofMigrations() []string {
 	return []string{"read_version", "read_columns", "read_index", "drop_index", "limit_step"}
 }
 
-// readRanges lists further statements that read a range of keys.
+// readRanges names SQL statements that read a range of keys on purpose, and so may filter by only some of an index's
+// columns.
 func readRanges() []string {
 	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts", "retention_scan_shards"}
 }
 
-// lookedUpBy are the columns that every scan of an index must be given.
+// lookedUpBy maps each index to the columns that a query plan's index condition must contain.
 func lookedUpBy() map[string][]string {
 	return map[string][]string{
 		"reactions_pkey":        {"slot", "video_id", "user_id"},
@@ -94,7 +95,8 @@ func session(t *testing.T, url string, settings map[string]string) *pgx.Conn {
 	conn := storagetest.Conn(t, url)
 	for name, value := range settings {
 		if name == "default_transaction_read_only" {
-			continue // PREPARE and EXPLAIN read
+			// This setting does not affect query plans.
+			continue
 		}
 		_, err := conn.Exec(t.Context(), "SELECT set_config($1, $2, false)", name, value)
 		require.NoError(t, err)
@@ -121,7 +123,8 @@ func plan(t *testing.T, conn *pgx.Conn, name, text string) planNode {
 	return plans[0].Plan
 }
 
-// scansOnRequestPath explains every statement of the request path.
+// scansOnRequestPath runs EXPLAIN on the SQL statements that serve requests. It describes each plan node that scans
+// rows instead of looking them up by key.
 func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]string) (found []string) {
 	t.Helper()
 	statements, err := sqlstore.Statements()
@@ -141,7 +144,8 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 		}
 		for _, scan := range p.scans() {
 			if job, _, _ := strings.Cut(name, "_"); strings.Contains(scan, "without") && !strings.Contains(scan, `with ""`) && (job == "reconcile" || job == "cleanup" || slices.Contains(readRanges(), name)) {
-				continue // these jobs read ranges of keys
+				// These statements read key ranges on purpose, so a condition on only some index columns is fine.
+				continue
 			}
 			found = append(found, name+": "+scan)
 		}
@@ -170,10 +174,9 @@ func analyzedURL(t *testing.T) string {
 	return url
 }
 
-// R24, R33: a plan that is made for a small table scans nothing, because the plan stays cached while the
-// table grows. Package statements measures the statements on big tables. The exception
-// is a table that was analyzed while empty: the planner treats scanning it as free.
-// PostgreSQL analyzes such a table again automatically after fifty new rows.
+// R24, R33: queries must look rows up by key even in a small table, because their plans stay cached while the table
+// grows. The test omits tables that were analyzed while empty, for which the planner treats a scan as free. Autovacuum
+// analyzes such a table again after fifty new rows, which replaces the plan.
 func TestRequestsLookUpByKey(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans")
@@ -188,7 +191,8 @@ func TestRequestsLookUpByKey(t *testing.T) {
 	}
 }
 
-// The negative control: without the settings, the planner scans.
+// Without the pools' planner settings, PostgreSQL scans small tables. This proves that TestRequestsLookUpByKey can
+// fail.
 func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans")

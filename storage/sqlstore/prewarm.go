@@ -8,9 +8,8 @@ import (
 	"likewise/storage"
 )
 
-// Prewarm opens connections and prepares statements before the first calls need them. With a
-// distant database this takes a second, so a request forwarded by another node could otherwise
-// time out. Prewarm writes nothing. Call it while Store.Run is running.
+// Prewarm opens connections and prepares statements in advance. With a distant database that work takes about a second,
+// long enough to make a node's first requests time out. Prewarm writes nothing. Call it while Store.Run is running.
 func (s *Store) Prewarm(ctx context.Context) error {
 	// No real reaction has empty ids, so the warm-up calls touch no user's data.
 	const noUser, noVideo = storage.UserID(""), storage.VideoID("")

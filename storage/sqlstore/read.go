@@ -66,9 +66,10 @@ func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos
 // maxCommitDelay bounds the time from a reaction's updated_at to the commit of its transaction.
 const maxCommitDelay = 10 * time.Second
 
-// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the AsOf of the
-// video's cached counts, or the zero time if the caller needs no counts. If the cached counts may be older than the
-// user's reaction, GetWithCounts reads that video's counts in a second round trip, from source if possible.
+// GetWithCounts reads a user's reactions from the primary, in the order of keys. It also returns counts for each video
+// whose cached counts may be too old to include the user's reaction. Reading these counts takes a second round trip, to
+// source if possible. asOf[i] is the time of the caller's cached counts for keys[i], or zero if the caller needs no
+// counts.
 func (s *Store) GetWithCounts(
 	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
 ) ([]storage.Own, error) {
@@ -104,13 +105,14 @@ func (s *Store) GetWithCounts(
 	return own, nil
 }
 
-// readCounts reads a user's reactions and the videos' counts in one snapshot, and returns the source that it used.
-// On CockroachDB, a strong read of a counter shard waits for the shard's writer, but a follower read does not.
-// On PostgreSQL no read waits for a writer, so readCounts uses the primary.
+// readCounts reads a user's reactions and the videos' counts in one snapshot, and returns the source that it used. On
+// CockroachDB it tries a follower read if source allows, because a strong read would wait for concurrent writes to the
+// counts. On PostgreSQL reads never wait for writes, so readCounts always uses the primary.
 func (s *Store) readCounts(
 	ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key,
 ) ([]reactionRow, storage.Source, error) {
-	// Just after a restore, a follower's snapshot still holds the reactions that the restore removed.
+	// Use the follower only if its snapshot is newer than the last database restore. An older snapshot still holds the
+	// reactions that the restore removed.
 	snapshotTime := s.DB.Clock().Now().Add(-snapshotLag)
 	if source == storage.Follower && s.DB.SQL.Traits.FollowerReads && s.DB.Heartbeat.MinAsOf.Allows(snapshotTime) {
 		ctx, cancel := context.WithTimeout(ctx, s.DB.Timeouts.FollowerRead)
@@ -125,8 +127,8 @@ func (s *Store) readCounts(
 	return rows, storage.Primary, err
 }
 
-// withReaction combines a snapshot's counts with a strongly read reaction. The snapshot may be older than that
-// reaction. withReaction then replaces the snapshot's reaction in the counts, so the user is counted exactly once.
+// withReaction adjusts a snapshot's counts to the user's reaction as read from the primary (strong). If the snapshot
+// has an older reaction of the user, withReaction subtracts that reaction and adds the current one.
 func withReaction(snapshot reactionRow, strong storage.State, source storage.Source) storage.Own {
 	own := storage.Own{State: strong, Recent: true, Source: source}
 	if snapshot.Version > strong.Version { // the user reacted again between the two reads
@@ -167,11 +169,14 @@ func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]re
 
 // queryFollowerCounts reads reactions and their videos' counts in one CockroachDB follower read.
 func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	scan := scanWithCounts(s.DB.ClockOffset + time.Microsecond) // now() was rounded to microseconds
+	// The database rounds the snapshot's time to microseconds, possibly up, so the time is uncertain by one more
+	// microsecond.
+	scan := scanWithCounts(s.DB.ClockOffset + time.Microsecond)
 	return sqldb.Collect(ctx, s.DB.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
 }
 
-// withSearchLimit returns the parameters of the statement read_reactions_with_counts.
+// withSearchLimit returns the parameters of read_reactions_with_counts: the keys, and the maximum number of change log
+// entries that the query searches for each key.
 func (k reactionKeys) withSearchLimit() []any {
 	return []any{k.slots, k.videos, k.users, txn.MaxReplySearch / len(k.slots)}
 }
@@ -205,12 +210,12 @@ func (s *Store) Recount(ctx context.Context, video storage.VideoID) (storage.Rec
 	return r, nil
 }
 
-// snapshotLag exceeds the age of a snapshot on CockroachDB, which is 4.2 s by default.
+// snapshotLag is an upper bound on how far a CockroachDB follower read lags behind the present (4.2 s by default).
 const snapshotLag = 5 * time.Second
 
-// Videos lists, in order, up to limit videos after the given one that have a reaction row or a
-// counter shard. The list is empty only at the end. On CockroachDB the first page waits for
-// snapshotLag, so that the pages include the videos of all earlier writes.
+// Videos lists, in order, up to limit videos after the given one that have a reaction row or a counter shard. The list
+// is empty only at the end. On CockroachDB, Videos reads a snapshot that is a few seconds old. So it sleeps before the
+// first page, until the snapshot includes all writes from before the call.
 func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
 	if after == "" && s.DB.SQL.Traits.FollowerReads {
 		storage.Sleep(ctx, snapshotLag)
@@ -222,7 +227,7 @@ func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([
 	return s.DB.ListVideos(ctx, storage.AllSlots(), after, limit)
 }
 
-// longRead runs a read-only transaction that only ctx limits in time.
+// longRead runs a read-only transaction without a statement timeout. Use ctx to limit its duration.
 func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
 	err := pgx.BeginTxFunc(ctx, s.DB.Admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, s.DB.SQL.Traits.Unbounded); err != nil {

@@ -136,7 +136,8 @@ func TestCountsIncludeWritesAcknowledgedBeforeAsOf(t *testing.T) {
 			reads = append(reads, got)
 		}
 	})
-	var acknowledged []time.Time // when both videos had received each user's like
+	// acknowledged[i] is the time by which user i's likes of both videos were acknowledged.
+	var acknowledged []time.Time
 	for n := range 60 {
 		user := storage.UserID(fmt.Sprint("user-", n))
 		requireSetAll(t, writer, set("first", user, storage.Like))

@@ -20,11 +20,13 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// A scenario runs on its own database and returns the violations it found. Tests require no
-// violations. Negative controls switch a guard off and require at least one.
+// A scenario is a test body that runs on its own database and returns the violated guarantees. A normal test requires
+// an empty result. A negative control disables a safety check and requires a violation, to prove that the scenario can
+// fail.
 type scenario func(t *testing.T) []string
 
-// dialectScenario is a scenario that runs in both dialects.
+// dialectScenario is a test body that runs on both PostgreSQL and the CockroachDB emulator, and returns the violations
+// it found.
 type dialectScenario func(t *testing.T, db database) []string
 
 // database holds the URLs of a new, migrated database.
@@ -50,7 +52,7 @@ type findings []string
 
 func (f *findings) add(format string, args ...any) { *f = append(*f, fmt.Sprintf(format, args...)) }
 
-// openNodes opens n stores on one database. Each new reaction gets another counter shard.
+// openNodes opens n stores on one database. The stores spread new reactions over all counter shards, round-robin.
 func openNodes(t *testing.T, url string, n int) (nodes []*sqlstore.Store) {
 	t.Helper()
 	var shards atomic.Int64
@@ -155,7 +157,8 @@ type commitFault struct {
 
 func (c commitFault) String() string { return fmt.Sprintf("%s, expires=%t", c.Name, c.expires) }
 
-// openBehindProxy opens a store for the fault. If the fault expires, the store's idle transactions time out soon.
+// openBehindProxy opens a store that connects through a fault-injecting proxy. If the fault lasts until the database
+// aborts the idle transaction, the store gets a short idle timeout to keep the test fast.
 func (c commitFault) openBehindProxy(t *testing.T, url string) (*pgproxy.Proxy, *sqlstore.Store) {
 	t.Helper()
 	proxy, proxied := startProxy(t, url)
@@ -205,8 +208,8 @@ func ambiguousCommit(fault commitFault) dialectScenario {
 	}
 }
 
-// conditionalWrite stores a like. It returns a write that is conditional on the like's
-// version, and the like's result. The version would show if that write were applied twice.
+// conditionalWrite stores a like. It returns an unsent write that expects the like's version, and the like's result.
+// Executing that write twice causes a version mismatch, so tests can detect a wrong retry.
 func conditionalWrite(t *testing.T, s *sqlstore.Store) (storage.Set, storage.Result) {
 	t.Helper()
 	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
@@ -284,7 +287,8 @@ func abandonedCallers(t *testing.T, db database) []string {
 		require.NotErrorIs(t, reply.Err, storage.ErrOutcomeUnknown)
 	}
 	release()
-	requireSetAll(t, store, set("cat", users[2], storage.Like)) // a slot commits its writes in order
+	// A slot handles its writes in order. So after this third write, the two canceled writes can no longer commit.
+	requireSetAll(t, store, set("cat", users[2], storage.Like))
 	if n := count(t, db.direct, "SELECT count(*) FROM reactions"); n != 1 {
 		return []string{fmt.Sprintf("%d writes were applied although their callers got an error", n-1)}
 	}

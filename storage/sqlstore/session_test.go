@@ -32,7 +32,8 @@ func TestDefaultTimeoutsReachSessions(t *testing.T) {
 	require.Equal(t, "2s", show(t, s.DB.Writes, "idle_in_transaction_session_timeout"))
 	require.Equal(t, "4s", show(t, s.DB.Writes, "statement_timeout"))
 	require.Equal(t, "1500ms", show(t, s.DB.Writes, "lock_timeout"))
-	// SHOW reads tcp_user_timeout from the socket, and returns 0 if PostgreSQL was built without that socket option.
+	// Read reset_val instead of using SHOW, which returns 0 for tcp_user_timeout if PostgreSQL was built without that
+	// socket option.
 	var sent string
 	require.NoError(t, s.DB.Writes.QueryRow(t.Context(), "SELECT reset_val FROM pg_settings WHERE name = 'tcp_user_timeout'").Scan(&sent))
 	require.Equal(t, "3000", sent)

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// maxSharedKeys is the number of keys at which a shared read accepts no more callers.
+	// maxSharedKeys limits how many reactions one batched query reads. Once a batch has this many keys, callers start a
+	// new batch.
 	maxSharedKeys = 2000
-	// The next statement starts when the running statement ends, or after an interval between these two bounds.
+	// minReadInterval and maxReadInterval bound how long a batch of reads waits for the previous batch's query to end.
+	// After that wait, the two queries run concurrently.
 	minReadInterval = 10 * time.Millisecond
 	maxReadInterval = 50 * time.Millisecond
 )
@@ -28,8 +30,11 @@ type reactionKeys struct {
 // reactionRow is the result of a statement for one key.
 type reactionRow struct {
 	storage.VideoReaction
-	updatedAt time.Time       // set by read_own_reactions, if the key has a row
-	counts    *storage.Counts // set by read_reactions_with_counts, if the counts can include the row's reaction
+	// updatedAt is when the reaction last changed, or zero if it has no row. Only queryReactions sets it.
+	updatedAt time.Time
+	// counts holds the video's counts, including this reaction. It is nil if the query read no counts, or could not
+	// tell whether the stored counts already include the reaction.
+	counts *storage.Counts
 }
 
 // readQueue lets concurrent callers read their reactions with one statement, as concurrent writes share one transaction.
@@ -37,16 +42,18 @@ type reactionRow struct {
 // A caller that finds the queue idle gets a statement at once. Callers that arrive while a statement runs share the
 // next statement. A caller never joins a running statement, whose snapshot may lack a write that the caller has seen.
 type readQueue struct {
-	query   func(context.Context, reactionKeys) ([]reactionRow, error)
-	turn    chan struct{} // a lock that delays the next statement until the newest one ends, or has run for q.interval()
+	query func(context.Context, reactionKeys) ([]reactionRow, error)
+	// turn is a lock that spaces out the queries. A query holds the lock until it ends or has run for interval().
+	turn    chan struct{}
 	running chan struct{} // a semaphore that limits the concurrent statements
-	latency atomic.Int64  // the duration of the last statement
+	// latency is the duration of the last successful query, in nanoseconds.
+	latency atomic.Int64
 
 	mu     sync.Mutex
 	newest *sharedRead // guarded by mu; nil before the first read
 }
 
-// sharedRead is one statement and its callers.
+// sharedRead is a batch of reads: one SQL query that fetches reactions for several concurrent callers.
 type sharedRead struct {
 	cancel context.CancelFunc
 
@@ -155,14 +162,16 @@ func (q *readQueue) run(ctx context.Context, shared *sharedRead) {
 	}
 }
 
-// interval returns how long a running statement delays the next statement. For a distant database, this spreads
-// the concurrent statements evenly over one round trip, so a caller waits only for a fraction of the round trip.
+// interval returns how long the next query waits for a running query before it starts concurrently. The interval is the
+// query latency divided by the concurrency limit. Queries to a distant database thus start evenly spaced, and a caller
+// queues for only a fraction of a round trip.
 func (q *readQueue) interval() time.Duration {
 	spacing := time.Duration(q.latency.Load() / int64(cap(q.running)))
 	return min(max(spacing, minReadInterval), maxReadInterval)
 }
 
-// regionSet marks the regions that store some keys. It identifies each region by the region's lowest slot.
+// regionSet is the set of CockroachDB regions that a query reads. A region's index in the array is the lowest slot that
+// the region stores.
 type regionSet [storage.Slots]bool
 
 // queueFor returns the queue for a caller's keys. On CockroachDB, a statement fails if one of the regions that it reads

@@ -19,8 +19,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// asOfChecker holds a ledger of likes and every count that was read while they were written.
-// Videos only gain likes.
+// asOfChecker records the likes that a test writes and the counts that it reads, to check that each count includes all
+// likes up to its as-of time. The test never undoes a like.
 type asOfChecker struct {
 	*check.LikeTracker
 	mu    sync.Mutex
@@ -95,7 +95,8 @@ func (w *asOfChecker) readCounts(ctx context.Context, s *sqlstore.Store, rng *ra
 	}
 	many, err := s.CountShardsOf(ctx, storage.Follower, all)
 	if err != nil {
-		return // a recovery conflict, or ctx has ended
+		// Errors are expected: the standby may cancel a query that conflicts with WAL replay, or ctx may have ended.
+		return
 	}
 	for i, c := range many {
 		w.record(all[i], c)
@@ -115,8 +116,9 @@ func standbyReadsDuringWrites(readings int) scenario {
 		url := storagetest.URL(t)
 		s := openWithStandby(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
 		awaitFollowerCount(t, s, "nothing", time.Time{})
-		// An open snapshot keeps the primary from pruning rows. Replay of a pruning would wait for
-		// each running read, and so hide an as-of that is newer than the read's snapshot.
+		// The bug that this scenario looks for needs WAL replay to advance during a read on the standby. Replay waits
+		// for running reads when it has to remove dead rows. So hold a snapshot open, which keeps the primary from
+		// removing dead rows.
 		_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 		require.NoError(t, err)
 		w := &asOfChecker{LikeTracker: check.NewLikeTracker()}

@@ -143,8 +143,8 @@ func TestStandbyUnderFaults(t *testing.T) {
 		// After a clock is set back, the last heartbeat is in the future.
 		ahead := b.setHeartbeat(t, 30*time.Second)
 		b.requireRejects(t, counts.FollowerClockAhead)
-		// Resetting the heartbeat does not help: the node still distrusts every as-of up to the future
-		// heartbeat.
+		// Correct the heartbeat row. The node remembers the future timestamp that it saw, and must keep rejecting the
+		// standby until the heartbeat has passed that timestamp.
 		now := b.setHeartbeat(t, 0)
 		standbyConn := storagetest.Conn(t, storagetest.StandbyURL(t, standby, b.url))
 		wait.Until(t, "the standby replays the reset heartbeat", func() (replayed bool) {

@@ -53,7 +53,8 @@ type Config struct {
 	// Log receives messages for operators. nil disables logging.
 	Log *zap.Logger `kong:"-"`
 
-	// ReloadTLS keeps the URLs' certificates current. If it is nil, all connections use the files as Open read them.
+	// ReloadTLS reloads the TLS certificate files that the database URLs name. If it is nil, the files are read only
+	// once, by Open.
 	ReloadTLS sqldb.ReloadTLSFunc `kong:"-"`
 
 	// Tracer observes the statements on all pooled connections. It may be nil.
@@ -149,11 +150,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		committer:   groupcommit.New(cfg.Committer, db, runner, cfg.Registerer),
 		workers:     cfg.Committer.Workers,
 		adminLogins: make(chan struct{}, adminLogins),
-		sharedReads: max(1, cfg.ReadConnections/2), // leaves half of the connections to count reads
+		// Reads of reactions may use half of the read pool, so that the other half stays free for reads of counts.
+		sharedReads: max(1, cfg.ReadConnections/2),
 		queues:      map[regionSet]*readQueue{},
 	}
 
-	countReads := max(1, s.sharedReads/2) // few reads come just after the user's own reaction
+	// These two queues serve only users who have just reacted. Such reads are rare, so they get fewer connections.
+	countReads := max(1, s.sharedReads/2)
 	s.primaryCounts = newReadQueue(countReads, s.queryPrimaryCounts)
 	s.followerCounts = newReadQueue(countReads, s.queryFollowerCounts)
 
@@ -169,10 +172,11 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) { return s.DB.Now(ct
 // Identity returns a value that changes whenever the database may have lost writes, as in a restore.
 func (s *Store) Identity() string { return s.DB.Identity() }
 
-// Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains the accepted
-// writes, and returns nil. It returns an error if the context finish ends before those writes are committed.
+// Run commits the writes passed to Set until ctx ends. It then rejects new writes, commits the queued writes, and
+// returns nil. The second context, finish, limits that shutdown: if finish ends first, Run returns an error.
 func (s *Store) Run(ctx, finish context.Context) error {
-	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // the loops keep running while the committer drains
+	// Background loops such as the heartbeat outlive ctx, because queued writes are still committed after ctx ends.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	defer stop()

@@ -25,8 +25,8 @@ func tally(r storage.Reaction) storage.Tally {
 	}
 }
 
-// R1, R6, R7, R21, R25: each of the nine transitions works as a plain write, with an
-// expected version, and with an idempotency key.
+// R1, R6, R7, R21, R25: a reaction can change from each of NONE, LIKE and DISLIKE to each of the three. Every pair
+// works as a plain write, with an expected version, and with an idempotency key.
 func TestNineTransitions(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -68,7 +68,7 @@ func TestNineTransitions(t *testing.T) {
 	}
 }
 
-// register is the model of one (video, user).
+// register is an in-memory model of one user's reaction to one video. Tests compare the store's results with it.
 type register struct {
 	state storage.State
 	keys  map[string]remembered
@@ -80,7 +80,7 @@ type remembered struct {
 	result   storage.Result
 }
 
-// R9, R10, R22: Set and Get against a model, on the database.
+// R9, R10, R22: random calls of Set and Get return the same results from the database as from an in-memory model.
 func TestSetAndGetFollowTheModel(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -169,7 +169,8 @@ func equal(a, b *int64) bool {
 
 func requireSameResult(t require.TestingT, want, got storage.Result) {
 	want.Shard, got.Shard = nil, nil
-	want.CommittedAt, want.Used = got.CommittedAt, storage.Usage{} // a repeat counts against no limit
+	// A write that repeats an idempotency key uses none of the user's quota, so its Used field is zero.
+	want.CommittedAt, want.Used = got.CommittedAt, storage.Usage{}
 	require.Equal(t, want, got)
 }
 
@@ -192,9 +193,9 @@ func TestVersionsRevealNoWriteOfAnotherUser(t *testing.T) { // R18, R22
 	require.Empty(t, spyOnSlots(t))
 }
 
-// spyOnSlots attacks a site at which one member dislikes a post. It returns the members that the attacker names.
-// The attacker likes invented videos in each member's slot, before and after the dislike. If versions count a slot's
-// changes, a difference of two means that another user wrote in between.
+// spyOnSlots tries to learn from version numbers which user has disliked a post, and returns the users that it
+// identifies. For each user, the attacker writes to the slot that would hold the user's dislike, before and after the
+// dislike happens. If versions were a counter per slot, a skipped version would reveal the user's write.
 func spyOnSlots(t *testing.T) (named []string) {
 	store := open(t, storagetest.URL(t))
 	invented := 0

@@ -188,7 +188,8 @@ func TestSetVideoStateFailsOnMissingSlot(t *testing.T) {
 	require.ErrorIs(t, err, storage.ErrStaleMap, "the call fails without waiting for a deadline")
 }
 
-// The faults drop a COMMIT or its reply, either in the state change or in the wait for writers.
+// SetVideoState commits the new state, and then runs further transactions that wait for in-flight writes. The test
+// drops a COMMIT or its reply in each of these two steps.
 func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]pgproxy.Fault{
@@ -223,15 +224,16 @@ func requireChange(t *testing.T, want, have storage.VideoChange, message ...any)
 	require.Equal(t, want, have, message...)
 }
 
-// lateCleanup tries to remove a like that was written after a restore. It passes the
-// generation of the deletion before that restore.
+// lateCleanup deletes a video, reactivates it, likes it and deletes it again. It then tries to remove the like as a
+// delayed clean-up job of the first deletion would, and returns that write's error.
 func lateCleanup(t *testing.T) error {
 	t.Helper()
 	s := storagetest.Store(t)
 	for _, state := range []storage.VideoState{storage.VideoDeleted, storage.VideoActive, storage.VideoDeleted} {
 		_, err := s.SetVideoState(t.Context(), "cat", state)
 		require.NoError(t, err)
-		_, _ = s.Set(t.Context(), set("cat", "ann", storage.Like)) // only the active video accepts it
+		// The like succeeds only while the video is active. The two other attempts fail as expected.
+		_, _ = s.Set(t.Context(), set("cat", "ann", storage.Like))
 	}
 	removal := set("cat", "ann", storage.None)
 	removal.DeletedGeneration = 1

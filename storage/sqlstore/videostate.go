@@ -96,9 +96,9 @@ func (s *Store) WaitForWriters(ctx context.Context) error {
 	return nil
 }
 
-// lockAndReleaseHeads waits for the slots' writes in flight, by locking the head rows that every
-// write locks first. CockroachDB can lose a lock, so there the function also updates the heads.
-// Then a write that has lost its lock cannot commit afterwards.
+// lockAndReleaseHeads waits for the slots' in-flight writes, by locking the head rows that every write locks first.
+// CockroachDB may drop a running write's FOR UPDATE lock, so there the function also updates the head rows. A write
+// that has lost its lock conflicts with that update, and cannot commit.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	texts, placement := s.DB.SQL.ForSlots(slots...)
 
