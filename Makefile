@@ -77,7 +77,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
-	$(if $(SCENARIO),,go test -count=1 -tags faults $(if $(SHORT),-short -p 3,-p 1) $(call only,faults) $(filter-out %/scenarios/,$(call tagged,faults)))
+	$(if $(SCENARIO),,go test -count=1 -tags faults -timeout 30m $(if $(SHORT),-short -p 3,-p 1) $(call only,faults) $(filter-out %/scenarios/,$(call tagged,faults)))
 	@go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios | $(REQUIRE_TESTS)
 
 test-negative: build ## Switch off each guard, and check that a test notices

@@ -100,7 +100,7 @@ func attacks() map[string]string {
 	}
 }
 
-// R59. Each attack runs against a new process with TLS. With -short, only the attacks of 20 connections run.
+// R59. Each attack runs against a new process with TLS. With -short, only two loads of 20 connections run.
 func TestMemoryUnderHostileConnections(t *testing.T) {
 	f := newFixtures(t)
 	cert, key := selfSigned(t, f)
@@ -111,24 +111,24 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 		conns, networks, mostMB int
 		duration                time.Duration
 		flags                   []string
+		reconnect               bool
 	}{
-		{20, 1, 100, 2 * time.Second, nil},
-		{20, 1, 100, 2 * time.Second, direct},
-		{2000, 1, 400, 6 * time.Second, nil},
-		{2000, 1, 400, 6 * time.Second, direct},
-		{2000, 200, 400, 6 * time.Second, direct},
+		{20, 1, 100, 2 * time.Second, nil, false},
+		{20, 1, 100, 2 * time.Second, direct, false},
+		{20, 1, 100, 4 * time.Second, nil, true},
+		{2000, 1, 400, 6 * time.Second, nil, false},
+		{2000, 1, 400, 6 * time.Second, direct, false},
+		{2000, 1, 400, 6 * time.Second, direct, true},
+		{2000, 200, 400, 6 * time.Second, direct, false},
 	}
 	if testing.Short() {
-		loads = loads[:2]
+		loads = loads[1:3]
 	}
 
 	for shape, wire := range attacks() {
 		for _, load := range loads {
-			if shape == "HTTP2 many fields" && load.networks > 1 {
-				continue // the node does not yet withstand this flood: see "Floods" in SECURITY.md
-			}
-
-			t.Run(fmt.Sprintf("%s/%d from %d flag=%t", shape, load.conns, load.networks, load.flags != nil), func(t *testing.T) {
+			name := fmt.Sprintf("%s/%d from %d flag=%t reconnect=%t", shape, load.conns, load.networks, load.flags != nil, load.reconnect)
+			t.Run(name, func(t *testing.T) {
 				n := startNode(t, slices.Concat(serve, load.flags))
 				before := memoryOf(t, n).VmRSS
 
@@ -136,7 +136,12 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 				t.Cleanup(attackers.Wait)
 				payload := []byte(wire)
 				for i := range load.conns {
-					attackers.Go(func() { attack(t.Context(), net.IPv4(127, 1, byte(i%load.networks), 1), n.addr, payload) })
+					from := net.IPv4(127, 1, byte(i%load.networks), 1)
+					attackers.Go(func() {
+						for t.Context().Err() == nil {
+							attack(t.Context(), from, n.addr, payload, load.reconnect)
+						}
+					})
 				}
 				storage.Sleep(t.Context(), load.duration)
 
@@ -152,7 +157,11 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 }
 
 // attack sends payload on a new connection, reads nothing, and keeps the connection open until ctx ends.
-func attack(ctx context.Context, from net.IP, addr string, payload []byte) {
+// A brief attack closes the connection 20 ms after the handshake.
+func attack(ctx context.Context, from net.IP, addr string, payload []byte, brief bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
 	config := &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}}
 	if bytes.HasPrefix(payload, []byte("PRI")) {
 		config.NextProtos = []string{"h2"}
@@ -163,7 +172,14 @@ func attack(ctx context.Context, from net.IP, addr string, payload []byte) {
 		return
 	}
 	context.AfterFunc(ctx, func() { socket.Close() })
-	_, _ = tls.Client(socket, config).Write(payload) // the node may close the connection
+
+	conn := tls.Client(socket, config)
+	_ = conn.HandshakeContext(ctx) // the node may close the connection at any time
+	if brief {
+		time.AfterFunc(20*time.Millisecond, cancel)
+	}
+	_, _ = conn.Write(payload)
+	<-ctx.Done()
 }
 
 func memoryOf(t *testing.T, n *running) procfs.ProcStatus {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"container/list"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -17,7 +16,7 @@ const (
 	// fieldBytes is the cost of a header field besides its text. A queued HTTP/2 control frame costs about as much.
 	fieldBytes = 128
 	// headerBlockBytes is the cost of an HTTP/2 header until the handler measures the header. The size on the wire
-	// says little, because a few compressed bytes can expand to thousands of fields. If net/http itself rejects the
+	// says little, because a few compressed bytes can expand to 64 KiB. If net/http itself rejects the
 	// request as malformed, the connection keeps this charge.
 	headerBlockBytes = 384 << 10
 	// freeBufferBytes is the size of the largest HTTP/2 frame or header that leaves no charge. A connection keeps its
@@ -27,17 +26,8 @@ const (
 	maxRecordBytes = 16 << 10
 )
 
-// maxFields is the number of header fields beyond which an HTTP/1.1 request closes its connection, before net/http
-// parses them. HTTP/2 has no such limit: its fields are known only after parsing, and closing the connection would
-// free the network's share for the next such request.
+// maxFields is the number of header fields beyond which a request closes its connection, before net/http parses them.
 const maxFields = 256
-
-// The wire format of HTTP/2 (RFC 9113).
-const (
-	preface           = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-	headersFrame      = 1
-	continuationFrame = 9
-)
 
 // listener returns connections that charge a Budget. It also terminates TLS, because a conn must see the plaintext.
 type listener struct {
@@ -93,13 +83,11 @@ type conn struct {
 	hasStream atomic.Bool // a stream is exempt from the charge, see Exempt
 
 	// Only Read uses these fields.
-	encrypted int     // bytes that TLS has read since the last plaintext
-	buffers   int     // the charge for read buffers
-	opening   []byte  // the first bytes, up to the length of the preface
-	frame     [9]byte // the header of the current HTTP/2 frame
-	filled    int     // bytes of frame that have arrived
-	payload   int     // bytes of the current frame's payload that have not arrived
-	message   int     // the size of the current frame with its continuations
+	encrypted int           // bytes that TLS has read since the last plaintext
+	buffers   int           // the charge for read buffers
+	opening   []byte        // the first bytes, up to the length of the preface
+	frames    *frameScanner // nil unless the connection is HTTP/2
+	message   int           // the size of the current frame with its continuations
 
 	// Budget.mu guards these fields.
 	held    int           // the sum of all charges
@@ -109,10 +97,17 @@ type conn struct {
 	evicted int           // what the connection held at its eviction, until Close
 	holder  *list.Element // in Budget.holders while held is not 0
 	busy    bool          // the header of the current HTTP/1.1 request is complete
+	idle    *time.Timer   // closes the connection; nil until the connection is first idle
 	closed  bool
 }
 
 func (c *conn) Read(p []byte) (int, error) {
+	if len(c.opening) == 0 { // a new connection of a paused network waits before TLS and HTTP/2 allocate their buffers
+		c.budget.mu.Lock()
+		c.awaitRoomLocked()
+		c.budget.mu.Unlock()
+	}
+
 	n, err := c.Conn.Read(p)
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
 		_, _ = io.WriteString(c.socket, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
@@ -130,46 +125,36 @@ func (c *conn) Read(p []byte) (int, error) {
 		return n, err
 	}
 
+	if c.frames == nil && string(c.opening) == preface {
+		c.frames = newFrameScanner(c.chargeFrame, !c.trusted)
+	}
+	acceptable := c.frames == nil || c.frames.scan(input)
+
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
 
-	if string(c.opening) == preface {
-		c.scanFramesLocked(input)
-	} else if !c.busy {
+	if c.frames == nil && !c.busy {
 		c.awaitRoomLocked()
 		c.setLocked(&c.pending, c.pending+2*n+fieldBytes*bytes.Count(input, []byte("\n")))
 
 		header, _, _ := bytes.Cut(input, []byte("\r\n\r\n"))
 		c.fields += bytes.Count(header, []byte("\n"))
-		if c.fields > maxFields && !c.trusted && !c.closed {
-			c.budget.evictLocked(c)
-		}
+		acceptable = c.fields <= maxFields || c.trusted
 	}
 
+	if !acceptable && !c.closed {
+		c.budget.evictLocked(c)
+	}
 	if c.closed {
 		return 0, net.ErrClosed // TLS may have buffered more requests
 	}
 	return n, err
 }
 
-// scanFramesLocked charges for each HTTP/2 frame whose header ends in input.
-func (c *conn) scanFramesLocked(input []byte) {
-	for len(input) > c.payload {
-		copied := copy(c.frame[c.filled:], input[c.payload:])
-		input = input[c.payload+copied:]
-		c.payload = 0
-		c.filled += copied
+func (c *conn) chargeFrame(kind byte, size int) {
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
 
-		if c.filled == len(c.frame) {
-			c.filled = 0
-			c.payload = int(binary.BigEndian.Uint32(c.frame[:]) >> 8)
-			c.chargeFrameLocked(c.frame[3])
-		}
-	}
-	c.payload -= len(input)
-}
-
-func (c *conn) chargeFrameLocked(kind byte) {
 	if kind == headersFrame {
 		c.awaitRoomLocked()
 	}
@@ -187,8 +172,8 @@ func (c *conn) chargeFrameLocked(kind byte) {
 	if kind != continuationFrame {
 		c.message = 0
 	}
-	c.message += min(c.payload, maxRecordBytes)
-	c.setLocked(&c.buffers, max(c.buffers, 4*(c.message-freeBufferBytes))) // TLS, the frame reader and HPACK have buffers
+	c.message += min(size, maxRecordBytes)
+	c.setLocked(&c.buffers, max(c.buffers, 6*(c.message-freeBufferBytes))) // TLS, the frame reader and two HPACK decoders have buffers
 }
 
 // awaitRoomLocked waits until the connection may read another request.

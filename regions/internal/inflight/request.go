@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
@@ -29,17 +30,22 @@ type (
 
 // Serve is like server.Serve, or like server.ServeTLS if the server has a TLSConfig, but it enforces the budget.
 // The server must accept unencrypted HTTP/2, its handler must come from Handler, and it must have
-// the hooks ConnContext and ConnState.
+// an IdleTimeout and the hooks ConnContext and ConnState.
 func (b *Budget) Serve(server *http.Server, sockets net.Listener) error {
 	connContext := server.ConnContext
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(connContext(ctx, c), connKey{}, c)
 	}
 
+	// If an HTTP/2 connection closes with an open stream, net/http (Go 1.26) restarts its idle timer. That timer keeps the
+	// closed connection in memory for the whole IdleTimeout. So each conn has its own timer instead.
+	idleTimeout := server.IdleTimeout
+	server.IdleTimeout = -1
+
 	connState := server.ConnState
 	server.ConnState = func(netConn net.Conn, state http.ConnState) {
-		if c, ok := netConn.(*conn); ok && state == http.StateIdle {
-			c.finishHTTP1()
+		if c, ok := netConn.(*conn); ok {
+			c.setState(state, idleTimeout)
 		}
 		connState(netConn, state)
 	}
@@ -121,12 +127,25 @@ func (r *request) finish(w http.ResponseWriter) {
 
 	r.conn.budget.mu.Lock()
 	defer r.conn.budget.mu.Unlock()
-	r.conn.pending += r.held // finishHTTP1 releases the charge
+	r.conn.pending += r.held // setState releases the charge
 }
 
-func (c *conn) finishHTTP1() {
+// setState runs the idle timer while the connection has no request. It also ends the charge of an HTTP/1.1 request.
+func (c *conn) setState(state http.ConnState, idleTimeout time.Duration) {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
+
+	if c.idle != nil {
+		c.idle.Stop()
+	}
+	if state != http.StateIdle || c.closed {
+		return
+	}
+
+	if c.idle == nil {
+		c.idle = time.AfterFunc(idleTimeout, func() { c.Close() })
+	}
+	c.idle.Reset(idleTimeout)
 
 	if c.busy {
 		c.busy = false
