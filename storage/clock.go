@@ -11,9 +11,9 @@ import (
 // A sample is used for at most two windows, which limits the error from clock drift: 6 ms at 100 ppm.
 const clockWindow = 30 * time.Second
 
-// Clock estimates the time on the database's primary. It advances the highest recently
-// observed time by this process's monotonic clock, and never uses the node's wall clock. The
-// zero Clock is ready to use. It is safe for concurrent use.
+// Clock estimates the current time on the database's primary. It takes recent timestamps from the primary, adds the
+// time elapsed since each arrived, and uses the latest result. It never uses the node's wall clock, which may be
+// wrong. The zero Clock is ready to use. It is safe for concurrent use.
 type Clock struct {
 	mu     sync.Mutex
 	older  clockSample // guarded by mu; highest sample of the previous window

@@ -62,8 +62,7 @@ type KeyReusedError struct{ Key string }
 
 func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q was reused", e.Key) }
 
-// ErrRestored stops the removal of a deleted video's reactions, because the video's state has
-// changed since its deletion.
+// ErrRestored stops the job that removes a deleted video's reactions, because the deletion has been undone.
 var ErrRestored = errors.New("the video was restored")
 
 // ErrInvalidCursor means that a cursor of the change log is damaged, or belongs to another database.

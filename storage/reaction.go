@@ -18,8 +18,8 @@ type (
 	Slot int64
 )
 
-// MaxSubject is the maximum length in bytes of a subject, the user id in a bearer token. OpenID
-// Connect sets this limit. A UserID is at most three times as long.
+// MaxSubject is the maximum length in bytes of a subject, the user id in a bearer token. OpenID Connect sets this
+// limit. The stored UserID can be three times as long, because escaping turns one byte into three.
 const MaxSubject = 255
 
 // MadeUpPrefix starts the ids of made-up users. An import that has only a video's totals creates one such user for each
@@ -29,7 +29,8 @@ const MadeUpPrefix = "§total:"
 // UserIDRule describes a valid user id, for error messages.
 const UserIDRule = `1 to 255 bytes of UTF-8 without the prefix "` + MadeUpPrefix + `"`
 
-// MadeUpUser returns the stored form of the id MadeUpPrefix + name. EncodeUserID never returns that form.
+// MadeUpUser returns the stored id of a synthetic user, which an import creates when it has only a video's totals.
+// The id cannot collide with a real user's id, because EncodeUserID rejects MadeUpPrefix.
 func MadeUpUser(name string) UserID { return escape(MadeUpPrefix + name) }
 
 // EncodeUserID returns the stored form of a subject. Every byte that isPlainByte

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// R2: the round trip shows that no two subjects share a stored id.
+// R2: decoding an encoded user id returns the original id, so two users can never share a stored id.
 func FuzzUserIDRoundTrip(f *testing.F) {
 	for c := range rune(256) {
 		f.Add(string(c))

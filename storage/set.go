@@ -20,12 +20,14 @@ type Set struct {
 	// change nothing. Its scope is (Video, User).
 	IdempotencyKey string
 
-	// DeletedGeneration, if not 0, marks a write that removes a deleted video's reaction. It is the video's
-	// number of state changes at the deletion. The write fails with ErrRestored if the state has changed since.
+	// DeletedGeneration is set only by the job that removes a deleted video's reactions. It is the version number of
+	// the video's state at the deletion. If that version has changed, the deletion was undone, and the write fails
+	// with ErrRestored.
 	DeletedGeneration int64
 
-	// Cause is stored in the change log. An import and an operator's write succeed on a disabled video.
-	// An erasure and an operator's undo also succeed on a deleted video.
+	// Cause says why the write is made, and is stored in the change log. Some causes bypass the video's state:
+	// imports and operators may write to a disabled video, and a user's erasure or an operator may remove reactions
+	// even from a deleted video.
 	Cause Cause
 
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op if the row was updated at that
@@ -33,23 +35,25 @@ type Set struct {
 	// retention job deletes tombstones in the order of their times.
 	ImportedTime time.Time
 
-	// ReplaceBefore, if not zero, lets a write with an ImportedTime replace any row that was updated before
-	// ReplaceBefore. The write is a no-op if the row is newer.
+	// ReplaceBefore is set by an import in overwrite mode, to the time at which the import started. The write then
+	// replaces any row last updated before that time, even a row newer than ImportedTime. Rows updated since then
+	// stay unchanged.
 	ReplaceBefore time.Time
 
 	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
 	DryRun bool
 
-	// OverLimit says whether the client's limits forbid it to store a reaction or an idempotency key. A write that needs
-	// to store a forbidden item fails with a LimitError. A write of NONE succeeds, but without its idempotency key.
+	// OverLimit says which quotas the client has used up: for reactions, for idempotency keys, or both. A write that
+	// needs such a quota fails with a LimitError. The exception is an undo (NONE), which succeeds without storing
+	// its idempotency key.
 	OverLimit Usage
 }
 
 // Usage names the parts of a write that count against a client's limits.
 type Usage struct {
-	// Reaction is a change to LIKE or DISLIKE: a new reaction or a switch.
+	// Reaction is true if the write changes the user's reaction to LIKE or DISLIKE.
 	Reaction bool
-	// Key is a new idempotency key.
+	// Key is true if the write stores a new idempotency key.
 	Key bool
 }
 
@@ -85,11 +89,12 @@ type Counts struct {
 	AsOf time.Time
 }
 
-// MinTombstoneLifetime is the shortest time for which the row of an undone reaction must stay. A new row takes its version
-// from the clock, so an earlier deletion could let the next row of the same key repeat a version. The undo and the next
-// write each read the clock when their transaction starts. Each may then wait up to 5 s for its lock, hence 10 s.
+// MinTombstoneLifetime is how long the row of an undone reaction must be kept, so that the reaction's version never
+// repeats. After the row is deleted, the next write takes its version from the clock, which must have passed the old
+// version by then. The undo and the next write may each use a clock reading that is 5 s old after a lock wait, hence
+// 10 s.
 //
-// The database's clock may go back by the amount by which the configured lifetime exceeds this minimum.
+// A longer lifetime also tolerates a database clock that is set back: by one second for each additional second.
 const MinTombstoneLifetime = 10 * time.Second
 
 // State is the reaction of one (video, user). Version 0 means that the database has no row for the reaction.

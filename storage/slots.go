@@ -16,7 +16,7 @@ func AllSlots() []Slot {
 // SlotRegions maps each slot to a region.
 type SlotRegions [Slots]string
 
-// Regions lists the regions in the order of their first slots.
+// Regions lists each region once, ordered by the lowest slot number assigned to the region.
 func (homes *SlotRegions) Regions() []string {
 	var regions []string
 	for r := range homes.Ranges() {
@@ -55,7 +55,7 @@ type Topology struct {
 	// Epoch is the topology's version. It increases with every change, so the highest epoch is current.
 	Epoch   int64
 	Regions SlotRegions
-	// Origin identifies the database that stores the topology. All nodes read the same value, and a
-	// copy of the database has that value too.
+	// Origin tells this installation's database from the databases of other installations. A backup and restore
+	// preserves it.
 	Origin string
 }

@@ -27,7 +27,7 @@ func (r Reaction) Tally() Tally {
 // Plus returns the sum of two deltas.
 func (d Tally) Plus(e Tally) Tally { return Tally{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
 
-// Times returns the delta of n equal transitions.
+// Times multiplies the likes and the dislikes by n.
 func (d Tally) Times(n int64) Tally { return Tally{n * d.Likes, n * d.Dislikes} }
 
 // Minus returns the difference of two tallies.

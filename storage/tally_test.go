@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// R7, R26
+// R7, R26: each pair of old and new reaction changes the likes and dislikes by the expected amounts.
 func TestTransitionOfEachPair(t *testing.T) {
 	t.Parallel()
 	cases := []struct {

@@ -31,8 +31,8 @@ type VideoChange struct {
 	// Generation increases by one with every change of the video's state. It is 0 if the state
 	// has never changed.
 	Generation int64
-	// CommittedAt is the database's clock, read after the commit. Counts with a later as-of
-	// reflect this state.
+	// CommittedAt is the database's clock, read after the commit. Counts whose AsOf is later reflect the video's new
+	// state.
 	CommittedAt time.Time
 }
 

@@ -1,4 +1,5 @@
-// Package failurelog logs a repeated failure as a state: its beginning, a periodic count, and its end.
+// Package failurelog keeps a repeatedly failing operation from flooding the log. It logs the first failure, a
+// periodic count of failures, and the recovery.
 package failurelog
 
 import (
@@ -15,8 +16,8 @@ const (
 	// failures have lasted, so a long outage writes few lines.
 	minInterval = 10 * time.Second
 	maxInterval = 5 * time.Minute
-	// settleTime is how long no attempt must fail before the recovery is logged. So an operation that alternates
-	// between failure and success does not fill the log.
+	// settleTime is how long after the last failure a success counts as a recovery. The delay keeps an operation
+	// that alternates between failure and success from filling the log.
 	settleTime = 5 * time.Second
 )
 
@@ -33,19 +34,22 @@ type Log struct {
 	nextWarning time.Time
 }
 
-// New returns a Log that writes the message failed while the operation fails, and the message recovered afterwards.
+// New returns a Log for one operation. failed is the log message for its failures, and recovered the message for its
+// recovery.
 func New(log *zap.Logger, failed, recovered string) *Log {
 	return &Log{log: log, failed: failed, recovered: recovered}
 }
 
-// ReportedError marks a failure whose cause another Log reports. [Log.Record] ignores it.
+// ReportedError wraps an error whose cause is already logged elsewhere. [Log.Record] ignores it, to avoid duplicate
+// warnings.
 type ReportedError struct{ Err error }
 
 func (e ReportedError) Error() string { return e.Err.Error() }
 func (e ReportedError) Unwrap() error { return e.Err }
 
-// Record records the result of one attempt. The first failure is a warning, and so is one failure in each
-// interval. The other failures have the debug level. A success costs one atomic load while nothing fails.
+// Record records the result of one attempt; a nil err is a success. It logs the first failure as a warning. Further
+// failures are logged at debug level, except for a periodic warning. While nothing fails, a call costs one atomic
+// load.
 func (l *Log) Record(err error, fields ...zap.Field) {
 	if err == nil {
 		l.succeed(settleTime)
@@ -54,7 +58,8 @@ func (l *Log) Record(err error, fields ...zap.Field) {
 	}
 }
 
-// End records a success after which no attempt follows. If attempts have failed, it logs the recovery at once.
+// End records that the operation has succeeded and will not run again. If earlier attempts failed, End logs the
+// recovery immediately.
 func (l *Log) End() { l.succeed(0) }
 
 func (l *Log) fail(err error, fields []zap.Field) {

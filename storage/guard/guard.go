@@ -25,8 +25,8 @@ const (
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability
-	RecountLog       = true // a recount over several snapshots includes the writes between them
+	RecountLog       = true // a recount that spans several transactions adds the writes committed meanwhile
 	RepairSource     = true // no count is repaired while the database is being restored
 	RepairNumber     = true // numbered repair records keep a correction from being applied twice
-	CursorAttempt    = true // the change stream compares attempt ids, to notice a restore after new writes have reused the lost offsets
+	CursorAttempt    = true // a change log reader notices that a restore replaced the entry at its position
 )

@@ -46,7 +46,6 @@ func InForce(name string) bool {
 	return !slices.Contains(strings.Split(os.Getenv("LIKEWISE_UNGUARDED"), ","), name)
 }
 
-// Heartbeat takes the as-of of a standby's count from the heartbeat row in the query's
-// snapshot, not from the last replayed transaction. A change only affects stores opened
-// later.
+// Heartbeat, if true, measures a standby's freshness by the timestamp in the replicated heartbeat row. If false, it
+// uses the time of the standby's last replayed transaction, which is unsafe. Set it before opening a store.
 var Heartbeat = InForce("heartbeat")

@@ -35,8 +35,8 @@ type ddlData struct {
 	homes   storage.SlotRegions
 	column  string
 
-	// FirstMigration is true until a migration has completed. Only the first migration applies the table
-	// settings that an operator may change later.
+	// FirstMigration is true until a migration has completed. Tunable table settings are applied only then, so that
+	// later migrations do not overwrite an operator's changes.
 	FirstMigration bool
 }
 

@@ -68,7 +68,8 @@ func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
 	}
 }
 
-// Plans must move exactly the tables that the schema creates as REGIONAL BY ROW.
+// The list of tables whose rows a region change moves must equal the tables that the schema creates as REGIONAL BY
+// ROW.
 func TestPlansCoverAllRegionalByRowTables(t *testing.T) {
 	t.Parallel()
 	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS public\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
@@ -104,7 +105,7 @@ func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
 	}
 }
 
-// regionBy evaluates the branches of a CASE.
+// regionBy returns the region that the parsed branches of an SQL CASE expression select for slot.
 func regionBy(branches [][]string, slot int) string {
 	for _, b := range branches {
 		var last int

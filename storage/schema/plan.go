@@ -139,8 +139,8 @@ func (p *planner) planRegions() error {
 	return nil
 }
 
-// targetPlacement returns the version number for the desired placement of rows in regions. If that
-// placement is already active or partly applied, it keeps its number and begun is true.
+// targetPlacement returns the version number to use for the desired slot-to-region map. If the same map is already
+// active, or an interrupted change began to apply it, targetPlacement returns that map's number and begun is true.
 func (p *planner) targetPlacement() (number int64, begun bool) {
 	if !p.want.MoveRows || p.want.Served == p.Placed {
 		return p.Placement, true
@@ -230,9 +230,9 @@ func (p *planner) planEpoch() error {
 	})
 }
 
-// dropUnusedColumns plans to drop the columns that computed rows' regions for earlier placements. If the
-// operator asked to move rows, it also drops the columns of abandoned moves. It does so only if the plan
-// has no other step, because nodes keep querying an old column until they learn of the new placement.
+// dropUnusedColumns plans to drop the computed region columns that earlier moves of rows left behind. The column of
+// an unfinished move stays, so that the move can resume, unless the operator now asks for a different move. Nothing
+// is dropped if the plan has other steps, because nodes keep querying the old column for a while after a change.
 func (p *planner) dropUnusedColumns() {
 	if len(p.plan.Steps) > 0 {
 		return

@@ -115,9 +115,8 @@ func TestPlanForCurrentLayoutHasNoSteps(t *testing.T) {
 	}
 }
 
-// After a plan stops at any step, a new plan reaches its target, even if the target is
-// different. Each step can run twice. The region columns of the current placement always
-// match that placement.
+// A region change may be interrupted after any statement, and each statement may run twice. A new plan must still
+// reach its target, even a different target. Meanwhile the region columns that nodes query must stay correct.
 func TestPlanResumesAfterAnyStep(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -160,7 +159,7 @@ func drawHomes(t *rapid.T, label string) (homes storage.SlotRegions) {
 	return storagetest.HomesOf(regions...)
 }
 
-// cluster runs the steps of plans as the database would.
+// cluster is an in-memory fake of CockroachDB that simulates the SQL statements of a region change.
 type cluster struct {
 	schema.Layout
 	// computed holds the values of the region columns, by table and column.

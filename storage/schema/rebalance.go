@@ -6,9 +6,11 @@ import (
 	"likewise/storage"
 )
 
-// Rebalance gives each region an equal share of the slots, plus or minus one, and reassigns as few slots
-// as possible. A region keeps its lowest-numbered slots, because the first of them holds the region's
-// counts of rarely written videos. If regions is empty, nothing changes.
+// Rebalance gives each region an equal share of the slots, plus or minus one, and reassigns as few slots as
+// possible. If regions is empty, nothing changes.
+//
+// A region with too many slots gives up its highest-numbered slots. Its lowest slot should not move, because the
+// region writes the counter rows of all low-traffic videos to that slot.
 func Rebalance(served storage.SlotRegions, regions []string) storage.SlotRegions {
 	if len(regions) == 0 {
 		return served

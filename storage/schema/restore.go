@@ -25,15 +25,18 @@ type RestorePlan struct {
 	Entries string
 	// Replaces is true if the database has Likewise's tables.
 	Replaces bool
-	// IsNewer is true if a newer release has migrated the database. The plan leaves that release's additional tables.
+	// IsNewer is true if a newer release has migrated the database. The restore does not drop tables that the newer
+	// release added.
 	IsNewer bool
 
-	// before begins the transaction, checks the role, drops the tables, and returns the unknown indexes. after commits.
+	// before and after are the SQL scripts that run around the backup's statements. before begins the transaction,
+	// refuses an overprivileged role, drops the old tables, and lists the dropped indexes that this release does not
+	// define. after checks the restored schema, reapplies the grants, and commits.
 	before, after string
 }
 
-// PlanRestore plans the restore of an archive, whose contents are the output of "pg_restore --list". It changes nothing.
-// It returns a ForeignTableError if another application's table has the name of a Likewise table.
+// PlanRestore plans the restore of a pg_dump archive, and changes nothing. contents is the output of "pg_restore
+// --list". It returns a ForeignTableError if another application's table has the name of a Likewise table.
 func (m Manager) PlanRestore(ctx context.Context, contents string) (plan RestorePlan, _ error) {
 	if m.Dialect() != sqldb.PostgreSQL {
 		return plan, errors.New("the database is CockroachDB: use its statement RESTORE")
@@ -75,9 +78,10 @@ func (m Manager) PlanRestore(ctx context.Context, contents string) (plan Restore
 	return plan, err
 }
 
-// Restore carries out a plan in one transaction. script is the output of pg_restore for the plan's Entries, and must
-// end with an error if pg_restore fails. Restore refuses a role that could run programs on the database server.
-// It returns the names of the dropped indexes that this release does not know.
+// Restore replaces Likewise's tables by a backup, in one transaction. script streams the output of pg_restore for
+// plan.Entries. If pg_restore fails, script must return an error instead of EOF, so that no partial restore commits.
+// Restore refuses a role that can run programs on the server, because a tampered backup could abuse that right. It
+// returns the names of the dropped indexes that this release does not define.
 func (m Manager) Restore(ctx context.Context, plan RestorePlan, script io.Reader) (unknownIndexes string, _ error) {
 	d, err := m.connectSchemaDB(ctx)
 	if err != nil {
@@ -168,8 +172,9 @@ func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []s
 			_, owner, _ = strings.Cut(owner, " ")
 		}
 
-		// pg_restore does not quote names, so the table "videos old" looks like the table "videos" with the owner "old ...".
-		// The list is sorted, so the first line with a name has the real owner.
+		// Skip other tables such as "videos old". pg_restore does not quote names, so that table parses as "videos"
+		// with the owner "old ...". The real "videos" sorts first, so a later line with a different owner belongs to
+		// another table.
 		owners[name] = cmp.Or(owners[name], owner)
 		if owner != owners[name] {
 			continue

@@ -23,14 +23,15 @@ var (
 	// copyPattern matches a COPY whose rows follow in the script. It admits no program, no file and no second statement.
 	copyPattern = regexp.MustCompile(`^COPY [\w."]+ \([^;()]+\) FROM stdin;\n$`)
 
-	// statementPattern matches the other kinds of statement that pg_restore writes for tables, views and indexes.
-	// So an edited backup cannot commit early, or leave a function or a trigger that a stronger role would run later.
+	// statementPattern is the allowlist for a backup's statements other than COPY: what pg_restore writes for
+	// tables, views and indexes. It keeps a tampered backup from committing early, or from planting a function or
+	// trigger for a privileged role to run.
 	statementPattern = regexp.MustCompile(
 		`^(SET \w+ = |SELECT pg_catalog\.set_config\(|(CREATE|ALTER) (UNIQUE |UNLOGGED )?(TABLE|VIEW|INDEX) |INSERT INTO )`)
 )
 
-// runScript runs the output of pg_restore. An attacker may have edited the backup, and psql would run the attacker's
-// shell commands. So runScript sends the statements to the server itself.
+// runScript sends the SQL that pg_restore printed to the server. It does not use psql, because psql would execute
+// shell commands (\!) that an attacker has inserted into the backup.
 func runScript(ctx context.Context, conn *pgconn.PgConn, script *bufio.Reader) error {
 	for {
 		statement, err := readStatement(script)

@@ -31,11 +31,12 @@ func roles() []role {
 	}
 }
 
-// plainName matches a name that needs no quotes, and cannot be confused with the separator "__".
+// plainName matches a database or schema name that can be part of a role name. The name must need no SQL quoting,
+// and must not contain "__", which separates the database from the schema in a role name.
 var plainName = regexp.MustCompile(`^[a-z0-9]+(_[a-z0-9]+)*$`)
 
-// RolePrefix returns the start of the role names of one installation. All databases of a server share
-// their roles, so each pair of database and schema has a prefix of its own.
+// RolePrefix returns the prefix of one installation's role names. Roles are server-wide, so the prefix depends on
+// the database and the schema: two installations on one server must not share roles.
 func RolePrefix(database string, schema sqldb.SchemaName) string {
 	const maxNameBytes = 63 // PostgreSQL cuts a longer name short
 

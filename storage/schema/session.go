@@ -49,8 +49,8 @@ func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 func (d *schemaDB) run(ctx context.Context, step Step) error {
 	sql := step.SQL
 	if d.sql.Traits.Name == sqldb.PostgreSQL {
-		// One message is one transaction. The timeouts end with that transaction, so a connection pooler
-		// cannot pass them on to other clients.
+		// Send the timeout settings and the statement as one query string, which runs as one implicit transaction.
+		// The settings end with that transaction, so they cannot leak to other clients of a connection pooler.
 		sql = d.sql.Text("limit_step") + ";\n" + sql
 	}
 

@@ -24,7 +24,7 @@ var (
 // tableColumns describes the existing relations of a schema: table, then column, then type.
 type tableColumns map[string]map[string]string
 
-// viewQuery takes the place of a column's name in tableColumns. Its value is the query of a view.
+// viewQuery is a special key in a view's map of column names to types. Its value is the view's SQL definition.
 const viewQuery = "view query"
 
 // existingTables reads the schema's tables. It fails if another application's table has a name that

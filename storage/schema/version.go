@@ -21,7 +21,8 @@ type Version struct {
 	// version or a later one.
 	OldestBinary int64
 
-	// Hash distinguishes schemas with equal Number. Such schemas come from unreleased builds.
+	// Hash is a hash of the migration files. It detects development builds that changed the schema without raising
+	// Number.
 	Hash string
 }
 

@@ -96,10 +96,9 @@ func isRestart(state string) bool {
 // Only the violation of a deferred constraint proves that.
 func definiteAtCommit(state string) bool { return ofClass(state, "23") }
 
-// fromExecutor reports whether this SQLSTATE from an earlier statement proves that COMMIT
-// did not run. A pipeline runs in order and stops at the first failure. The exceptions are
-// an ambiguous result, and a connection error, which a proxy may report about its
-// connection to the server.
+// fromExecutor reports whether this SQLSTATE, from a statement pipelined before COMMIT, proves that COMMIT did not
+// run. Most errors do, because the server skips the rest of a pipeline after a failure. CockroachDB's "result is
+// ambiguous" does not. Nor does a connection error, which may come from a proxy while the server goes on to commit.
 func fromExecutor(state string) bool {
 	return len(state) == 5 &&
 		state != "40003" && // statement_completion_unknown: CockroachDB's ambiguous results
@@ -145,9 +144,8 @@ func SQLState(err error) string {
 // ofClass reports whether a SQLSTATE is of a class, its first two characters.
 func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
 
-// IsStalePlacement reports whether an error can mean that a statement used an outdated
-// slot-to-region map. Either the slot has moved to another region, or a later plan has
-// dropped that map's region column.
+// IsStalePlacement reports whether err may mean that the node's slot-to-region map is outdated. The statement then
+// looked for rows in the wrong region, or named a region column that has since been dropped.
 func IsStalePlacement(err error) bool {
 	return errors.Is(err, storage.ErrStaleMap) || SQLState(err) == "42703" // undefined_column
 }
@@ -165,9 +163,9 @@ func EndsSession(err error) bool {
 	}
 }
 
-// ReportedIfDown marks err as reported if the connection failed, because the heartbeat logs an outage. A job passes it
-// the error of the query that looks for work. So a job without work logs no failure during an outage.
-// A refused login is not marked, because the heartbeat's open connection may still work.
+// ReportedIfDown marks a connection failure as already logged, because the node's heartbeat logs database outages.
+// Background jobs use it when they poll for work, so that they do not all log the same outage. A refused login is
+// not marked: the heartbeat keeps its connection open, and would not notice that problem.
 func ReportedIfDown(err error) error {
 	if err != nil && EndsSession(err) {
 		return failurelog.ReportedError{Err: err}
@@ -197,7 +195,8 @@ func IsNegativeCounter(err error) bool {
 		(pgErr.ConstraintName == "counter_shards_likes_check" || pgErr.ConstraintName == "counter_shards_dislikes_check")
 }
 
-// unsupported reports whether the server lacks or denies a function of the statement.
+// unsupported reports whether a statement failed because it uses a feature that the server lacks or denies to this
+// user.
 func unsupported(err error) bool {
 	return slices.Contains([]string{
 		"0A000", // feature_not_supported
@@ -227,7 +226,8 @@ func Unavailable(err error) error {
 	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err}
 }
 
-// These errors explain the conditions that Likewise's statements raise.
+// These errors replace the database's message when a statement aborts its transaction on purpose, after a failed
+// check.
 var (
 	errShardMissing    = errors.New(`a count cannot be lowered, because its counter shard is missing: run "likewise reconcile"`)
 	errReactionChanged = errors.New("a reaction changed since it was read: another program has written the table reactions")
@@ -242,8 +242,9 @@ type conditionError struct {
 func (e *conditionError) Error() string   { return e.meaning.Error() }
 func (e *conditionError) Unwrap() []error { return []error{e.meaning, e.cause} }
 
-// explainCondition replaces the text of err if a statement raised err on purpose. Such a statement casts a text to an
-// integer, and both databases quote that text in their message. Only the message changes: the SQLSTATE stays.
+// explainCondition gives a readable message to an error that a statement raised on purpose. Plain SQL has no RAISE,
+// so a statement aborts by casting a text such as 'counter shard missing' to an integer. explainCondition finds that
+// text in the cast error, and wraps the error.
 func explainCondition(err error) error {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || pgErr.Code != "22P02" { // invalid_text_representation

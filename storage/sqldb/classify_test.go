@@ -101,7 +101,7 @@ func TestClassifyStaleMap(t *testing.T) {
 	require.False(t, IsShutdown(io.EOF))
 }
 
-// An outage of the database, as opposed to a failure of the session, leaves the session open.
+// A connection is closed only after errors that a new connection could avoid.
 func TestClassifyErrorsThatEndSession(t *testing.T) {
 	t.Parallel()
 	for state, ends := range map[string]bool{

@@ -34,20 +34,22 @@ func cockroachDB() *Traits {
 		// and releases the locks after a second round.
 		LockHold:     2,
 		BarrierSlots: 1,
-		// Locking a slot on another continent takes an estimated 0.8 s, so 256 slots in three regions take 113 s in
-		// sequence. SetVideoState must lock every slot within a request's 5 s, so it locks many slots concurrently.
+		// SetVideoState must lock each of the 256 slots once, within a request's 5 s. A lock on another continent
+		// takes an estimated 0.8 s, which is far too slow in sequence. So SetVideoState uses many connections
+		// concurrently.
 		BarrierConns: 64,
 		MayLoseLocks: true,
 		BatchLimit:   pipelinedWrites,
 		maxAge:       6 * time.Second,
 		Settings:     cockroachSettings,
-		// One round of the projector reads all regions and waits for other projectors' locks: an estimated 1.5 s.
+		// One pass of the background counting job takes an estimated 1.5 s across regions. Other nodes wait for
+		// about three passes before they assume that the job has stalled and take over its slots.
 		TakeOverAfter: 5 * time.Second,
 	}
 }
 
-// scanCommitTimestamp reads a hybrid logical time: nanoseconds since 1970, a
-// point, and a counter. It is rounded up to the next microsecond.
+// scanCommitTimestamp parses a CockroachDB timestamp of the form "<nanoseconds since 1970>.<logical counter>". It
+// rounds the time up to the next microsecond.
 func scanCommitTimestamp(row pgx.Row) (time.Time, error) {
 	var text string
 	if err := row.Scan(&text); err != nil {
@@ -81,8 +83,8 @@ func cockroachSettings(kind PoolKind, t Timeouts) map[string]string {
 	return settings
 }
 
-// CockroachDB replicates a statement's key-value pairs while the next statement runs, up
-// to a limit. A statement with more pairs waits for its own quorum.
+// CockroachDB replicates a statement's writes in the background ("pipelining"), but only up to a limit of key-value
+// pairs. A larger statement is slower, because it blocks until its writes are replicated.
 const (
 	pipelinedByDefault = 128  // key-value pairs of one statement
 	pipelinedTarget    = 2048 // enough for 512 writes

@@ -47,7 +47,7 @@ func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 
 	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		if readOnly(err) || pgsession.IsRefusal(err) {
-			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
+			_ = conn.Conn().Close(ctx) // the server is no usable primary; reconnecting tries the URL's other hosts
 		}
 		return explainCondition(err)
 	}
@@ -108,8 +108,8 @@ var (
 	errAcquireTimeout = errors.New("timed out waiting for a database connection")
 )
 
-// Acquire takes a connection from the pool, or opens a new one. The pool has a connection for
-// every possible transaction, so a timeout means that the database does not answer.
+// Acquire takes a connection from the pool, or opens a new one. The pool is sized so that callers never wait for
+// each other. A timeout therefore means that the database does not answer.
 func (db *DB) Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), errAcquireTimeout)
 	defer cancel()

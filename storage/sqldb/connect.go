@@ -46,7 +46,7 @@ const (
 	ReasonReadOnly
 )
 
-// description explains the reason to an operator. It follows "the database at …".
+// description explains the reason to an operator, in words that complete the sentence "the database at <address> …".
 func (r ConnectReason) description() string {
 	switch r {
 	case ReasonUnreachable:
@@ -263,7 +263,8 @@ func (t Target) refusesTLS(ctx context.Context) bool {
 	return err == nil && answer[0] == 'N'
 }
 
-// detect connects and returns the dialect. On PostgreSQL it also returns a pooler detector for each URL.
+// detect connects and finds out whether the server is PostgreSQL or CockroachDB. On PostgreSQL it also returns, for
+// each URL, a detector of connection poolers such as PgBouncer.
 func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pgsession.PoolerDetector, error) {
 	bounded, cancel := context.WithTimeoutCause(ctx, t.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()

@@ -66,8 +66,8 @@ const (
 	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
 	// overload a recovering server.
 	maxConcurrentLogins = 4
-	// snapshotInterval is how often a node measures the age of PostgreSQL's oldest open snapshot. An
-	// open snapshot slows writes only after minutes.
+	// snapshotInterval is how often a node measures the age of PostgreSQL's oldest open snapshot. An old snapshot
+	// blocks vacuum and so slows writes, but only after minutes, so frequent checks are unnecessary.
 	snapshotInterval = 5 * time.Second
 	// connLifetime is the age at which a pool replaces a connection. Connections thus spread to new
 	// CockroachDB nodes, and close before a draining node terminates them.
@@ -303,7 +303,8 @@ type poolOptions struct {
 	logins chan struct{}
 	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
 	shuffleHosts bool
-	// writes means that the pool's commits may wait for synchronous standbys, so its statements must not be cancelled.
+	// writes is true if the pool's sessions commit writes. Their statements are never cancelled: cancelling a COMMIT
+	// that waits for synchronous standbys would expose data that a failover can lose.
 	writes bool
 }
 

@@ -78,14 +78,14 @@ type queryer interface {
 // Traits holds the differences between the two databases.
 type Traits struct {
 	Name Dialect
-	// Schema holds the tables. Every statement names it.
+	// Schema is the SQL schema of Likewise's tables. Statements qualify every table name with it.
 	Schema SchemaName
 	// Begin opens a write transaction.
 	Begin string
 	// BeginSnapshot opens a read-only transaction with one snapshot.
 	BeginSnapshot string
-	// Clock is the query that reads the database's time right after COMMIT, in the same round trip. A
-	// count with a later as-of includes the transaction. scanClock parses the query's result.
+	// Clock is the query that reads the database's time right after COMMIT, in the same round trip. Any snapshot
+	// later than that time includes the transaction. scanClock parses the query's result.
 	Clock     string
 	scanClock func(pgx.Row) (time.Time, error)
 	// Now reads the time of the database.
@@ -102,23 +102,25 @@ type Traits struct {
 	gateways bool
 	// FollowerReads means that every database node can serve follower reads, so no follower URL is needed.
 	FollowerReads bool
-	// Workers is how many transactions of a node are in flight by default.
+	// Workers is the default number of write transactions that one node runs concurrently.
 	Workers int
-	// LockHold estimates how long counter shards stay locked: LockHold times the duration of the round
-	// trip that locks them and commits. It exceeds 1 if the database releases locks after it has replied.
+	// LockHold is a multiplier: a commit's measured latency times LockHold estimates how long its counter rows
+	// stayed locked. It is 2 on CockroachDB, which releases locks only some time after it has answered COMMIT.
 	LockHold int64
 	// BarrierSlots is how many slots one transaction locks, and BarrierConns how many such transactions run
 	// concurrently. SetVideoState locks and releases every slot this way, to wait for in-flight writes.
 	BarrierSlots, BarrierConns int
-	// MayLoseLocks means that an open transaction can lose its lock on a row that it has not written. Locking that
-	// row therefore does not prove that the transaction has ended: a second transaction must also write the row.
+	// MayLoseLocks is true if the database can drop a SELECT FOR UPDATE lock while its transaction still runs, as
+	// CockroachDB can. To be sure that an earlier lock holder can no longer commit, a transaction must then update
+	// the row, not only lock it.
 	MayLoseLocks bool
 	// BatchLimit returns how many writes a transaction can hold before its statements stop
 	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
 	// enough. BatchLimit is nil if the database has no such limit.
 	BatchLimit func(context.Context, queryer) (limit int, advice string)
-	// TakeOverAfter is how long an asynchronous slot's counts may go without an update before any node may update
-	// them. The slot's home node may have lost its database connection, which gossip does not detect.
+	// TakeOverAfter is how long the background counting of a slot may stall before another node takes the work over.
+	// A timeout is needed because the responsible node may look healthy to its peers although it cannot reach the
+	// database.
 	TakeOverAfter time.Duration
 	// maxAge is how old counts may be by default.
 	maxAge time.Duration
@@ -150,7 +152,8 @@ func (d *Traits) followerURL(cfg Config) string {
 	return cfg.FollowerURL
 }
 
-// probeURL returns the URL for probing follower reads, or "" if the dialect needs no probes.
+// probeURL returns the URL for the trial queries that find a timestamp at which CockroachDB's local replicas can
+// serve reads. It returns "" on PostgreSQL.
 func (d *Traits) probeURL(cfg Config) string {
 	if !d.FollowerReads {
 		return ""

@@ -15,8 +15,8 @@ import (
 	"likewise/storage/failurelog"
 )
 
-// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
-// the heartbeat row older than two intervals updates the row.
+// heartbeatInterval is the pause between a node's health checks of the primary. On PostgreSQL, a check also writes
+// the current time to a row that all nodes share, unless that row was written within the last two intervals.
 const heartbeatInterval = 200 * time.Millisecond
 
 // Heartbeat tracks the primary's clock and health, and updates the heartbeat row that
@@ -190,9 +190,8 @@ func (db *DB) Outage() time.Duration {
 	return downtime
 }
 
-// Err returns an UnavailableError while the primary is down. One timed-out heartbeat is
-// enough: failing fast by mistake for a few hundred milliseconds costs less than making
-// every caller wait another second in a real outage.
+// Err returns an UnavailableError while the primary is down, so that callers can fail fast. A single timed-out
+// heartbeat counts as down. A false alarm is cheap, because the next successful heartbeat ends it.
 func (h *Heartbeat) Err() error {
 	if downtime, cause := h.outage(); downtime > h.timeout {
 		return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: cause}
@@ -220,11 +219,13 @@ func (db *DB) ReadError(err error) error {
 	return Unavailable(err)
 }
 
-// MinAsOf is the time after which a follower's as-of times can be trusted. The heartbeat loop
-// raises it when the primary's clock was set back, and after a restore on CockroachDB.
+// MinAsOf is a lower bound on the snapshot time of follower reads: a read at or before the bound must not be used.
+// The bound rises when earlier timestamps become unreliable: after the primary's clock was set back, or a restore on
+// CockroachDB.
 type MinAsOf struct{ at atomic.Pointer[time.Time] }
 
-// Raise makes follower as-of times up to t untrusted. It never lowers this minimum.
+// Raise moves the minimum forward to t, so that follower reads with a snapshot time up to t are rejected. It never
+// lowers the minimum.
 func (f *MinAsOf) Raise(t time.Time) {
 	for {
 		at := f.at.Load()
@@ -237,8 +238,9 @@ func (f *MinAsOf) Raise(t time.Time) {
 	}
 }
 
-// Allows reports whether a follower's as-of time t can be trusted. After the primary's clock was set back,
-// a follower can report a time from before that change, which would claim writes that it does not have.
+// Allows reports whether a follower's claim to have all writes up to time t can be trusted. After the primary's
+// clock is set back, new writes get times before t, so a follower would seem to have writes that it has not
+// received.
 func (f *MinAsOf) Allows(t time.Time) bool {
 	at := f.at.Load()
 	return at == nil || t.After(*at)

@@ -13,11 +13,11 @@ import (
 
 // Identity returns an SQL expression whose value changes whenever the database may have lost writes.
 //
-// On PostgreSQL, a physical restore, a failover and an upgrade change the server's start time. A
-// logical restore changes the table's file. Only the OID differs if a copy made by CREATE
-// DATABASE takes the database's name.
+// On PostgreSQL it combines three values. The server's start time changes with a physical restore, a failover or an
+// upgrade. The filenode of the table counter_shards changes with a logical restore. The database's OID changes when
+// a copy made by CREATE DATABASE replaces the database.
 //
-// On CockroachDB, RESTORE gives each table a new id. A CockroachDB node reads that id from its schema cache.
+// On CockroachDB it is the id of the table counter_shards, because RESTORE gives each table a new id.
 func (s Scope) Identity() string {
 	table := Literal(s.Schema() + "counter_shards")
 	switch {

@@ -139,8 +139,8 @@ func (d *netDialer) dial(ctx context.Context, network, addr string) (*netConn, e
 	return &netConn{Conn: conn, release: release}, nil
 }
 
-// isCancelDial reports whether pgx dials to cancel a connection attempt that timed out.
-// pgx uses a longer deadline for a cancel request than for connecting.
+// isCancelDial reports whether this dial is for the cancel request that pgx sends after a connection attempt has
+// timed out. Such a dial is recognized by its deadline, which is further away than the connect timeout.
 func (d *netDialer) isCancelDial(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
 	return ok && time.Until(end) > d.connectTimeout

@@ -157,8 +157,8 @@ func (p *placementLoader) logFirstFailure(err error) {
 	}
 }
 
-// load reads the active slot-to-region map and renders the SQL statements for each region. It
-// reports whether write statements now filter by region, which shortens their query plans.
+// load reads which region stores each slot, and renders the SQL statements for each region. placed is true if write
+// statements now name their region, so that CockroachDB need not plan lookups in other regions.
 func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -194,7 +194,8 @@ func (p *placementLoader) run(ctx context.Context) {
 
 // reload retries until it has loaded a current slot-to-region map. It gives up if the table placements does not exist.
 func (p *placementLoader) reload(ctx context.Context) {
-	// The factors 3/4 and 1/3 make each wait a random 50 to 100% of the nominal backoff.
+	// The library's jitter is symmetric. To wait 50 to 100% of a delay, use 3/4 of the delay, plus or minus a third
+	// of that.
 	policy := &backoff.ExponentialBackOff{
 		InitialInterval:     placementWait * 3 / 4,
 		MaxInterval:         placementWaitMax * 3 / 4,
@@ -213,8 +214,8 @@ func (p *placementLoader) reload(ctx context.Context) {
 	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
 }
 
-// LoadPlacement reads which region stores each slot's rows, on CockroachDB only. It logs a
-// failure and returns no error, because writes then only get a longer query plan.
+// LoadPlacement reads which region stores each slot's rows, on CockroachDB only. It only logs a failure, because
+// writes stay correct without that map: their query plans are just less efficient.
 func (db *DB) LoadPlacement(ctx context.Context) {
 	if db.placementLoader == nil {
 		return

@@ -24,7 +24,8 @@ func postgreSQL() *Traits {
 		Unbounded:     "SET LOCAL statement_timeout = 0",
 		Workers:       1,
 		LockHold:      1,
-		// An idle projector updates its slots every 0.5 s.
+		// A healthy background counting job records progress every 0.5 s, even when idle. After three missed
+		// updates, another node takes over the job's slots.
 		TakeOverAfter: 1500 * time.Millisecond,
 		// Disabling a video waits for running writes by locking every slot once. It takes few locks at a
 		// time, because the locks that it holds block writes while it waits for the next lock.
@@ -50,7 +51,7 @@ func postgresSettings(kind PoolKind, t Timeouts) map[string]string {
 
 	settings := withKeepAlive(withIndexLookups(limitsOf(kind, t)))
 	if kind == PoolAdmin {
-		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
+		settings["row_security"] = "off" // raise an error instead of hiding rows, which would make a recount too low
 	}
 	if kind == PoolWrite {
 		settings["lock_timeout"] = milliseconds(t.HeadLock)
@@ -80,7 +81,7 @@ func withIndexLookups(settings map[string]string) map[string]string {
 	settings["enable_hashjoin"] = "off"
 	settings["enable_mergejoin"] = "off"
 	settings["enable_material"] = "off"
-	settings["jit"] = "off" // while pg_restore has dropped an index, the high cost of a scan would make each statement compile
+	settings["jit"] = "off" // if an index is missing, the huge cost of a disabled seqscan would trigger slow JIT compilation
 	settings["plan_cache_mode"] = "force_generic_plan"
 	return settings
 }

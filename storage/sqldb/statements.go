@@ -44,7 +44,7 @@ type Scope struct {
 // Schema returns the schema prefix for a table name. The prefix is also valid inside an SQL string literal.
 func (s Scope) Schema() string { return s.Dialect.Schema.Prefix() }
 
-// SchemaName is the schema's name as the database's catalog has it.
+// SchemaName returns the SQL schema's name without quotes, for comparisons with the system catalog.
 func (s Scope) SchemaName() string { return s.Dialect.Schema.String() }
 
 // Home returns an SQL condition, ending in AND, that restricts the aliased table to the region

@@ -29,9 +29,9 @@ type Timeouts struct {
 	IdleInTransaction time.Duration
 	// Lock is the lock_timeout of sessions that may write.
 	Lock time.Duration
-	// HeadLock replaces Lock for write batches on PostgreSQL. A batch waits for its slots' heads,
-	// which other transactions normally hold for one commit only. The default exceeds
-	// deadlock_timeout (1 s); otherwise a deadlock would be reported as a lock timeout.
+	// HeadLock is the lock_timeout of write batches on PostgreSQL. A batch first locks one row for each of its
+	// slots, and normally waits for one commit at most. The default exceeds deadlock_timeout (1 s); otherwise a
+	// deadlock would be reported as a lock timeout.
 	HeadLock time.Duration
 
 	// FollowerRead bounds a follower read. The follower is in this region and normally responds in
@@ -39,9 +39,9 @@ type Timeouts struct {
 	FollowerRead time.Duration
 	// StandbyCheck bounds one health check of a PostgreSQL standby.
 	StandbyCheck time.Duration
-	// Probe is the statement_timeout of a trial follower read on CockroachDB. The server enforces it,
-	// so the connection survives a blocked read. A partitioned region must keep its connections,
-	// because new logins may fail.
+	// Probe is the statement_timeout of the query that tests whether CockroachDB's local replicas can serve reads. A
+	// client-side timeout would close the connection, and during a network partition the node may be unable to log
+	// in again.
 	Probe time.Duration
 }
 

@@ -37,8 +37,8 @@ func ParseAddress(text string) (Address, error) {
 	return Address{HostPort: joinHostPort(cfg.Host, cfg.Port), User: cfg.User, Database: cfg.Database}, nil
 }
 
-// CheckURL refuses a connection string that is malformed, or that could reach another
-// machine in plaintext without saying so. The error holds no part of the string.
+// CheckURL refuses a malformed connection string. It also refuses a remote host without an explicit sslmode, because
+// the default mode silently falls back to plaintext. The error never quotes the string, which may hold a password.
 func CheckURL(text string) error {
 	cfg, err := pgxpool.ParseConfig(text)
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
@@ -75,8 +75,9 @@ var fileParameters = regexp.MustCompile(`(sslrootcert|sslcert|sslkey)\s*=\s*('[^
 var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: " +
 	"add sslmode=verify-full, or sslmode=disable on a network that you trust")
 
-// namesPrefer reports whether a connection string sets sslmode=prefer. pgx parses that mode and the
-// default alike. So namesPrefer makes the word "prefer" invalid, and checks whether parsing then fails.
+// namesPrefer reports whether a connection string sets sslmode=prefer explicitly. The parsed config cannot tell,
+// because prefer is also the default. So namesPrefer replaces "prefer" by an invalid value: if parsing then fails,
+// the mode was explicit.
 func namesPrefer(text string) bool {
 	_, err := pgconn.ParseConfig(preferMode.ReplaceAllString(text, "${0}-invalid"))
 	return err != nil

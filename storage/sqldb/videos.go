@@ -10,19 +10,21 @@ import (
 	"likewise/storage"
 )
 
-// The rows that one call of ListVideos reads: about 10,000 in all, however large the videos are.
+// These LIMITs keep one call of ListVideos to about 10,000 rows: 32 reactions in each of 256 slots, plus the counter
+// shards.
 const (
 	listedReactions = 32 // of each slot
 	listedShards    = 2048
 )
 
-// ListVideos returns up to limit videos that follow after and have a reaction or a counter shard in the slots.
-// The page is sorted, and empty only at the end. ListVideos reads a [DB.Snapshot].
+// ListVideos returns, in order, up to limit video ids that are greater than after. It lists the videos that have a
+// reaction or a counter shard in the given slots, from one [DB.Snapshot]. Only an empty result means that no videos
+// remain.
 func (db *DB) ListVideos(ctx context.Context, slots []storage.Slot, after storage.VideoID, limit int) ([]storage.VideoID, error) {
 	var page videoPage
 	err := db.Snapshot(ctx, func(_ context.Context, tx *Tx) error {
 		tx.Queue("list_videos_of_shards", after, slots, listedShards).Query(page.add(listedShards))
-		for _, slot := range slots { // CockroachDB cannot limit each lookup of a join
+		for _, slot := range slots { // one query each: in a LATERAL join, CockroachDB would read all rows before the LIMIT
 			tx.Queue("list_videos_of_reactions", after, slot, listedReactions).Query(page.add(listedReactions))
 		}
 		return nil
@@ -40,8 +42,8 @@ func (db *DB) ListVideos(ctx context.Context, slots []storage.Slot, after storag
 // videoPage merges the video ids of several sorted queries into one page.
 type videoPage struct {
 	videos []storage.VideoID
-	// last is the lowest video at which a scan reached its limit, or "". The page must end at last, because
-	// that scan may have missed later videos.
+	// last is the highest video id up to which every query's result is complete, or "" if no query hit its LIMIT.
+	// The page ends at last, because videos with higher ids may be missing.
 	last storage.VideoID
 }
 

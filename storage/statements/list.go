@@ -14,9 +14,9 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// List returns every statement that Likewise can send to a database with this schema, ordered by kind.
-// Examples represent the topology plans: serving from a new region, moving rows to that region, and
-// changing the survival goal.
+// List returns every statement that Likewise can send to a database with this schema, ordered by kind. The SQL of a
+// region change depends on the operator's request, so List includes examples: adding a region, moving rows to it,
+// and changing CockroachDB's survival goal.
 func List(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
 	d := dialect.Traits().WithSchema(spec.Name)
 	spec.Roles = true
@@ -87,7 +87,8 @@ func examplePlans(spec schema.Spec, dialect sqldb.Dialect, database string) ([]S
 	layout.Cluster = append(slices.Clone(layout.Cluster), addedRegion)
 	serve.from = layout
 
-	// moved is the layout after the plan "move". A later plan drops the old region columns.
+	// moved is the database's state after rows have moved to the new region, and before the old region columns are
+	// dropped.
 	moved := layout
 	moved.Regions = layout.Cluster
 	moved.Epoch = 2

@@ -55,7 +55,7 @@ func (c *rowChecker) find(q *pgx.QueuedQuery) (statements.Statement, bool) {
 	return s, ok
 }
 
-// check measures the queries in order, and then undoes their effects.
+// check runs the queries with EXPLAIN ANALYZE to count the rows that each reads, and then rolls them back.
 func (c *rowChecker) check(ctx context.Context, conn *pgx.Conn, queries []*pgx.QueuedQuery) {
 	queries = slices.DeleteFunc(slices.Clone(queries), func(q *pgx.QueuedQuery) bool { _, ok := c.find(q); return !ok })
 	if len(queries) == 0 {
@@ -88,8 +88,8 @@ func (c *rowChecker) check(ctx context.Context, conn *pgx.Conn, queries []*pgx.Q
 	}
 }
 
-// tolerance multiplies each bound. CockroachDB may fill a LIMIT in each of three regions, and counts a row
-// again when it finds the row through a secondary index.
+// tolerance returns the factor by which a statement may exceed its declared maximum of rows read. CockroachDB may
+// read up to the LIMIT in each of three regions, and counts a row twice if it uses a secondary index.
 func tolerance() int64 {
 	if storagetest.OnCockroachDB() {
 		return 4
@@ -124,8 +124,9 @@ func evaluate(bound string, args []any) (int64, error) {
 	return n, nil
 }
 
-// rowsRead runs a statement with EXPLAIN ANALYZE. It prepares the statement, so that PostgreSQL uses the
-// generic plan, as for a node. EXECUTE takes no parameters, so the database first quotes the arguments.
+// rowsRead returns how many rows a statement reads, according to EXPLAIN ANALYZE. It uses PREPARE and EXECUTE, so
+// that PostgreSQL picks the same generic plan as in production. EXECUTE accepts no bind parameters, so the arguments
+// become literals.
 func rowsRead(ctx context.Context, conn *pgx.Conn, s statements.Statement, args []any) (rows int64, plan string, err error) {
 	name, values := pgx.Identifier{s.Name + s.Region}, ""
 	if _, err := conn.Prepare(ctx, name[0], s.SQL); err != nil {
@@ -155,7 +156,8 @@ func rowsRead(ctx context.Context, conn *pgx.Conn, s statements.Statement, args 
 	return rows, plan, err
 }
 
-// cockroachRows reads the total in CockroachDB's plan. The line is missing if the statement read no row.
+// cockroachRows parses the number of rows read from CockroachDB's EXPLAIN ANALYZE output, which omits the number if
+// it is 0.
 func cockroachRows(plan string) (int64, error) {
 	total := regexp.MustCompile(`rows decoded from KV: ([\d,]+)`).FindStringSubmatch(plan)
 	if total == nil {
@@ -181,8 +183,8 @@ func postgresRows(plan string) (int64, error) {
 	var plans [1]struct{ Plan planNode }
 	err := json.Unmarshal([]byte(plan), &plans)
 	rows, pages := plans[0].Plan.reads()
-	// A plan does not count the entries that a scan skips inside an index, but the scan's pages reveal them.
-	// A lookup needs fewer than 8 pages, and 64 more pages allow for dead rows.
+	// EXPLAIN's row counts omit index entries that a scan reads and skips. To catch such scans, also estimate the
+	// rows from the buffer pages read: one row for every 8 pages, after an allowance of 64 pages for dead rows.
 	return int64(max(rows, (pages-64)/8)), err
 }
 

@@ -35,10 +35,11 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// R24, R33, R45: no statement reads more rows than its header declares.
+// R24, R33, R45: no statement reads more rows than the comment at the top of its SQL file allows.
 func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	t.Parallel()
-	// In the short run, the hot video is just large enough for a recount slot by slot.
+	// 48,000 rows make the biggest video just large enough to be recounted with one query per slot, so that query is
+	// tested too.
 	db := newBigDatabase(t, storagetest.Size(48_000, 1_000_000))
 	db.write("sync")
 	db.read()
@@ -56,15 +57,16 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 		assert.True(t, most[name] > 0 || db.declared[name].MostRows == "0", "%s was never sent, or found no row", name)
 	}
 
-	// The negative controls: a range without an end, and a key without its first column.
+	// Prove that the check can fail: without a range's upper bound or an index's first column, a query must read too
+	// many rows.
 	require.Contains(t, db.without("changes_read_ranges", " AND c.log_offset < q.next_offset", []int64{1}, []int64{10}, []int64{20}), "but declares")
 	if !storagetest.OnCockroachDB() { // CockroachDB may refuse the LOOKUP hint instead
 		require.Contains(t, db.without("read_reactions", "r.slot = q.slot AND ", []int64{1}, []string{"hot"}, []string{"user-1-2"}), "but declares")
 	}
 }
 
-// R29: the guide's query for a page of posts reads only the shards and states of the page's videos.
-// The query runs with the database's default settings, as in a site's session.
+// R29: the documented example query on the view video_counts reads only the rows of the requested videos. It runs
+// with default planner settings, as it would in another application's session.
 func TestCountsViewReadsOnlyRequestedVideos(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile("../../deploy/docs/sql.md")
@@ -121,7 +123,7 @@ SELECT video_id, 7, n, 0, 0, 0, 0, '', '', now() - n * INTERVAL '1 second' FROM 
 INSERT INTO erasures (user_hash, user_id, undo_all, cutoff, due_at) SELECT md5(video_id), '', false, now(), now() FROM videos;
 ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
 
-// writesPerStep is the most changes that one call of write makes.
+// writesPerStep is the maximum number of reactions that one call of bigDatabase.write changes.
 const writesPerStep = 30
 
 func newBigDatabase(t *testing.T, rows int) bigDatabase {
@@ -133,7 +135,8 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 	}
 	size := func(sql string, more int64) string { return fmt.Sprint(storagetest.Number(t, db.conn, sql) + more) }
 	db.checker = &rowChecker{most: map[string]int64{}, problems: map[string]string{}, sizes: strings.NewReplacer(
-		// EXPLAIN rounds the average rows of a recount's 256 loops, which can add half a row for each slot.
+		// Slots/2 allows for rounding: EXPLAIN reports a rounded average of rows per loop, and a recount loops once
+		// per slot.
 		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep+storage.Slots/2),
 		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
@@ -158,7 +161,7 @@ func (db bigDatabase) results() (most map[string]int64, problems map[string]stri
 	return maps.Clone(db.checker.most), maps.Clone(db.checker.problems)
 }
 
-// ok fails the test if a call with one result has failed.
+// ok takes a call's (value, error) results, and fails the test if the error is not nil.
 func (db bigDatabase) ok(_ any, err error) {
 	db.Helper()
 	require.NoError(db, err)
@@ -172,7 +175,8 @@ func (db bigDatabase) send(name string, args ...any) {
 	}
 }
 
-// without sends a statement without one of its conditions, and returns the checker's complaint.
+// without removes a condition from the named SQL statement, runs the statement, and returns the resulting report of
+// too many rows read.
 func (db bigDatabase) without(name, condition string, args ...any) string {
 	s := db.declared[name]
 	s.Name, s.SQL = "broken_"+name, strings.Replace(s.SQL, condition, "", 1)
@@ -182,7 +186,7 @@ func (db bigDatabase) without(name, condition string, args ...any) string {
 	return problems[s.Name]
 }
 
-// runUntil runs a job until each of the statements has found a row.
+// runUntil runs a background job until each named SQL statement has read at least one row, or has failed its check.
 func (db bigDatabase) runUntil(job func(context.Context), names ...string) {
 	db.Helper()
 	defer storagetest.RunJob(db, job)()
@@ -192,7 +196,8 @@ func (db bigDatabase) runUntil(job func(context.Context), names ...string) {
 	})
 }
 
-// write sends new reactions, switches, undos and repeats to the big slots.
+// write exercises the write statements in the slots with the most rows: it adds, changes, undoes and repeats
+// reactions.
 func (db bigDatabase) write(newUser storage.UserID) {
 	for _, desired := range []storage.Reaction{storage.Dislike, storage.Dislike, storage.None, storage.Like} {
 		var sets []storage.Set
@@ -207,7 +212,7 @@ func (db bigDatabase) write(newUser storage.UserID) {
 	}
 }
 
-// read sends the reads of a page, for a user who has just reacted.
+// read queries counts and a user's own reactions, as a web page does right after that user has reacted.
 func (db bigDatabase) read() {
 	ctx, keys := db.Context(), []storage.Key{{Video: "hot"}, {Video: "video-1"}}
 	old := time.Now().Add(-time.Hour)
@@ -240,7 +245,7 @@ func (db bigDatabase) reconcile() {
 	for _, video := range []storage.VideoID{"", "video-3"} {
 		db.ok(r.Repairs(db.Context(), video, reconcile.Repair{}, 20))
 	}
-	// The job sends these statements only after half a minute.
+	// Send these statements directly, because the reconcile job would first wait half a minute.
 	db.send("reconcile_list_recent", []int64{1}, 1)
 	db.send("reconcile_read_position")
 	db.send("reconcile_save_position", "hot")
@@ -254,7 +259,8 @@ func (db bigDatabase) eraseAndImport() {
 	db.runUntil(erasure.NewJob(eraser, func() bool { return true }, zap.NewNop(), zap.NewNop(), nil).Run, "erasure_complete")
 	_, _, err = erasure.Progress(ctx, db.store.DB, []erasure.Receipt{receipt})
 	require.NoError(db, err)
-	// Only a repeat after a restore sends these statements. It reads all pages, which would take long.
+	// Send these statements directly. They run only when a user's erasure is repeated after a restore, which scans
+	// whole tables and is too slow for this test.
 	db.send("erasure_scan_changes", 1, 100)
 	db.send("erasure_scan_idempotency", 1, "user-1-5")
 

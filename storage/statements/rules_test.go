@@ -104,7 +104,7 @@ func rules() []rule {
 	}
 }
 
-// R42, R45
+// R42, R45: the text of every statement meets the static SQL rules, in both dialects.
 func TestStatementsFollowSQLRules(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
@@ -132,7 +132,7 @@ func TestSQLRulesDetectViolations(t *testing.T) {
 	}
 }
 
-// patterns holds the results of compiled, by pattern.
+// patterns caches compiled regular expressions by their source text.
 var patterns sync.Map
 
 // compiled is regexp.MustCompile with a cache. The rules apply each pattern to hundreds of statements.

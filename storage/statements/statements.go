@@ -76,8 +76,8 @@ func (v statementVariants) all() ([]Statement, error) {
 	return all, nil
 }
 
-// ofFile renders one SQL template without a region, for each region, and with a fixed timestamp for
-// stale reads. It returns the distinct statements.
+// ofFile returns every distinct SQL text that one template file can produce. It renders the template several times:
+// once with no region filter, once with each region's filter, and once with a sample timestamp in AS OF SYSTEM TIME.
 func (v statementVariants) ofFile(file, name string) ([]Statement, error) {
 	raw, err := fs.ReadFile(sqldb.Files, file)
 	if err != nil {

@@ -109,8 +109,8 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 	}
 }
 
-// List must cover every string literal of the listed packages that starts like SQL. A
-// literal may be a whole statement, a format string or a prefix.
+// The test searches the storage packages' Go source for string literals that look like SQL. Each literal must match
+// a statement that List returns, so that the list cannot miss SQL written in Go.
 func TestListCoversSQLLiterals(t *testing.T) {
 	t.Parallel()
 	var sent []string
@@ -139,8 +139,8 @@ func literalPattern(sql string) *regexp.Regexp {
 	return regexp.MustCompile("^" + text + "$")
 }
 
-// statementsInSource returns the string literals that start like SQL, keyed by source
-// position. It skips tests and unguarded files.
+// statementsInSource returns the string literals that start like SQL, keyed by source position. It skips the
+// test-only files *_test.go and *_unguarded.go.
 func statementsInSource(t *testing.T, packages ...string) map[string]string {
 	t.Helper()
 	begins := regexp.MustCompile(`^\s*(?:(?:SELECT|INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO|WITH|BEGIN|SHOW|SET|ALTER|CREATE|DROP|GRANT|REVOKE)\s|(?:COMMIT|ROLLBACK|BEGIN)$)`)

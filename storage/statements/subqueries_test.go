@@ -44,10 +44,11 @@ func mayBeCorrelated(sql string) bool {
 	return compiled(`^lateral|[\s(](?:` + column + compared + unqualified + `|` + unqualified + compared + column + `)[\s)]`).MatchString(sql)
 }
 
-// subqueryBounds finds inequalities between columns and a value from a subquery. CockroachDB uses such a
-// condition only as a filter, so the scan has no bound (cockroachdb/cockroach#23264).
+// subqueryBounds finds conditions such as "column < (SELECT ...)". CockroachDB does not use them to limit an index
+// scan, and filters the rows only after reading them (cockroachdb/cockroach#23264).
 //
-// It checks the innermost parentheses first, and then replaces them by one token: § if they hold a subquery.
+// To handle nesting, it works from the innermost parentheses outwards, and replaces each checked subquery by the
+// placeholder §.
 func subqueryBounds(t Statement) (found []string) {
 	var (
 		innermost = compiled(`(\w*)\(([^()]*)\)`)
@@ -80,7 +81,8 @@ func subqueryBounds(t Statement) (found []string) {
 	return found
 }
 
-// R42, R45
+// R42, R45: the checks for subqueries that are slow on CockroachDB recognize the different ways to write such a
+// subquery.
 func TestSubqueryRulesDetectEachSpelling(t *testing.T) {
 	t.Parallel()
 	const (
