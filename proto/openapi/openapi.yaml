@@ -1340,7 +1340,7 @@ components:
             description: ListChangesResponse is one page of the change log.
             properties:
                 asOf:
-                    description: Every change acknowledged before this time is on this page or an earlier one, unless it is from before the reader's start. An empty page advances this time too.
+                    description: The time up to which the reader has caught up. From its starting position in the log, the reader has now received every change whose write was acknowledged before this time. The time advances even if the page has no changes.
                     format: date-time
                     type: string
                 changes:
@@ -1564,9 +1564,9 @@ components:
                     type: string
                 version:
                     description: |-
-                        The reaction's version after the write. Each change adds one. A new reaction starts at a number above every earlier version for this user and video.
+                        The reaction's version after the write, for use as expected_version in a later write. Each change adds one. The first version is not 1, but a large number that exceeds every version that this user's reaction to this video has had before.
 
-                        By default, the version reads as 0 again 24 hours after an undo. So to require NONE, send expected_version 0.
+                        An undone reaction (NONE) is deleted after 24 hours by default, and its version then becomes 0. To require that the reaction is still NONE, send expected_version 0, which matches both before and after the deletion.
                     type: string
             type: object
         SetVideoStateRequest:

@@ -28,8 +28,9 @@ func (c *Committer) enqueueLocked(r *request, now time.Time) error {
 		wait, full = c.estimateLocked(queue, now)
 	}
 
-	// An idle committer accepts even a short deadline. Only a transaction corrects the latency estimate,
-	// so an outdated estimate could otherwise keep all writes out.
+	// A write is normally refused if the estimated latency exceeds its time left, but not while the committer is
+	// idle. Only commits update the estimate. If a high estimate refused every write, the estimate would never fall
+	// again.
 	running := c.inFlightLocked(now)
 	idle := running.regular == 0 && c.readyLocked(running, now) == 0
 	tooLate := r.deadline.Sub(now) < wait+c.latency.get()
@@ -55,15 +56,17 @@ func (c *Committer) pruneAllLocked(now time.Time) {
 	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool { return len(c.slots[slot].waiting) == 0 })
 }
 
-// estimateLocked returns how long a new write for a slot would wait for its transaction, and whether
-// the queue is full. A write that fits the next batch has room, because it adds little work.
+// estimateLocked returns how long a new write for a slot would wait for its transaction, and whether the write must
+// be refused because the queue is full. Config.QueueTime never refuses a write that fits into the next batch,
+// because such a write needs no additional transaction.
 func (c *Committer) estimateLocked(queue *slotQueue, now time.Time) (wait time.Duration, full bool) {
 	running := c.inFlightLocked(now)
 	ready := c.readyLocked(running, now)
 	limit := c.cfg.QueueLimit * c.cfg.Workers
 	writesAhead := len(queue.waiting)
 
-	// Slots with a failing or slow transaction share a separate queue limit, so they cannot keep other slots' writes out.
+	// Writes that wait behind a failing or slow transaction count against a separate queue limit. Otherwise they
+	// could fill the queue, and writes to healthy slots would be refused.
 	if queue.blocked(now) {
 		blockedWrites := c.waiting - ready
 		return 0, blockedWrites >= limit || guard.QueueTime && writesAhead >= c.cfg.BatchLimit
@@ -106,7 +109,8 @@ func (c *Committer) readyLocked(running inFlight, now time.Time) (ready int) {
 	return ready
 }
 
-// median is the median of the last five durations. It ignores one outlier, and follows a change after three samples.
+// median tracks the median of the last five durations. One outlier does not distort the result, and a lasting change
+// shows after three samples.
 type median struct {
 	last [5]time.Duration
 	next int

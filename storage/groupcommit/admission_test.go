@@ -23,11 +23,12 @@ type timedDB struct {
 	serial bool // transactions run one at a time
 
 	mu      sync.Mutex
-	latency time.Duration           // guarded by mu
-	free    time.Time               // guarded by mu; if serial, when all started transactions will have ended
-	in      map[storage.UserID]int  // guarded by mu; number of the transaction with the user's write, from 1
-	sizes   []int                   // guarded by mu; batch size of each started transaction
-	block   map[storage.Slot]func() // called by an attempt on the slot, to block it
+	latency time.Duration // guarded by mu
+	// guarded by mu; when the last started transaction will end, if transactions run one at a time
+	free  time.Time
+	in    map[storage.UserID]int  // guarded by mu; which transaction (1 is the first) held each user's write
+	sizes []int                   // guarded by mu; batch size of each started transaction
+	block map[storage.Slot]func() // a transaction calls the function of its slot, so a test can delay the transaction
 }
 
 func newTimedDB(d time.Duration) *timedDB {
@@ -122,16 +123,17 @@ func primeLatency(t *testing.T, c *Committer) {
 	}
 }
 
-// tripleLoad offers three times the committer's capacity, with the given transaction
-// latency. It reports writes that waited for far more transactions than fit into QueueTime,
-// and batches that were not full.
+// tripleLoad sends writes three times as fast as the committer can commit them. Each transaction lasts for the
+// duration takes. The result lists problems, such as a write that waited much longer than Config.QueueTime, or a
+// batch that was not full.
 func tripleLoad(t *testing.T, takes time.Duration) (found []string) {
 	t.Helper()
 	const limit, transactions = 16, 40
 	db := newTimedDB(takes)
 	db.serial = true
 	cfg := Config{Workers: 1, BatchLimit: limit, RequestTimeout: forever}
-	// A write for the next slot in line overtakes other writes, and two transactions run concurrently.
+	// most is the number of transactions that a write may wait for. It is about twice the number that fit into
+	// QueueTime, because later writes to other slots can overtake a write, and two transactions can be in flight.
 	most := 2*int(cfg.WithDefaults().QueueTime/takes) + 2
 	inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *Committer) {
 		primeLatency(t, c)
@@ -224,7 +226,7 @@ func TestAdmissionAcceptsClosedLoopCallers(t *testing.T) {
 	}
 }
 
-// The latency estimate adapts within three transactions. Until then, every batch is full.
+// When a slow database becomes fast again, the committer stops refusing writes within three transactions.
 func TestAdmissionRecoversWhenLatencyDrops(t *testing.T) {
 	t.Parallel()
 	db := newTimedDB(time.Second)
@@ -246,8 +248,8 @@ func TestAdmissionRecoversWhenLatencyDrops(t *testing.T) {
 	})
 }
 
-// While a slot is retried in isolation, it queues at most one batch. Its queued writes do
-// not count against other slots.
+// While a slot's failed transaction is retried, the slot queues at most one batch of writes. These queued writes do
+// not cause writes to other slots to be refused.
 func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {
 	t.Parallel()
 	const blocked = 7
@@ -270,7 +272,7 @@ func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {
 		primeLatency(t, c)
 		var all, others sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, blocked, 1, "first"))
-		sleep(time.Second) // the write is retried in isolation
+		sleep(time.Second) // meanwhile the write fails once, and its retry blocks
 		require.Equal(t, 6, burst(t, &all, c, blocked, 10, "stuck"))
 		for i := range 10 {
 			require.Zero(t, burst(t, &others, c, 1, 1, fmt.Sprintf("alone-%d", i)))
@@ -286,11 +288,11 @@ func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {
 	})
 }
 
-// A transaction that takes much longer than usual may never end. When such transactions use
-// all of the committer's connections, it queues only one batch.
+// When stalled transactions occupy all database connections, the committer queues one batch of writes and refuses
+// further writes, because no connection may become free in time.
 func TestAdmissionQueuesOneBatchWhenTransactionsStall(t *testing.T) {
 	t.Parallel()
-	const first, last = 7, 7 + retriesPerWorker + 1 // one more for the concurrent batch
+	const first, last = 7, 7 + retriesPerWorker + 1 // one slot to stall for each database connection
 	db := newTimedDB(5 * time.Millisecond)
 	for slot := storage.Slot(first); slot <= last; slot++ {
 		db.block[slot] = func() { sleep(10 * time.Second) }
@@ -315,8 +317,8 @@ func TestAdmissionQueuesOneBatchWhenTransactionsStall(t *testing.T) {
 	})
 }
 
-// With one slot per transaction and intercontinental latency, a write is admitted and waits
-// until its slot is scheduled.
+// When each transaction holds only one slot, as on CockroachDB, every slot may queue one full batch. This holds even
+// if the writes then wait longer than Config.QueueTime.
 func TestAdmissionAcceptsOneBatchPerSlot(t *testing.T) {
 	t.Parallel()
 	const slots, limit = 8, 16

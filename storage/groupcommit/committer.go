@@ -22,8 +22,8 @@ import (
 type Config struct {
 	Workers int `name:"commit-workers" max:"256" placeholder:"N" group:"Database:" help:"Run this many write transactions at once; on PostgreSQL, twice as many under load. Default: 1 on PostgreSQL, 32 on CockroachDB."`
 
-	// BatchLimit is the most writes in one transaction. CockroachDB's
-	// limit on pipelined writes can lower it.
+	// BatchLimit is the maximum number of writes in one transaction. On CockroachDB, the store lowers it if
+	// necessary to fit the cluster setting kv.transaction.write_pipelining.max_batch_size.
 	BatchLimit int `kong:"-" default:"512"`
 
 	// QueueLimit is the most writes that may be queued, per concurrent transaction.
@@ -38,10 +38,10 @@ type Config struct {
 
 	KeyLifetime time.Duration `name:"idempotency-lifetime" default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep the result of a write with an idempotency key for this time."`
 
-	// ColdSlot chooses the counter shard (one of the rows that sum to a video's count) for a reaction in the
-	// given slot, while the video gets few writes. Any choice is correct, but few shards make count reads
-	// cheap. ColdSlot must be fast and safe for concurrent use. Default: the reaction's own slot.
-	// CockroachDB uses the lowest slot of the row's region instead.
+	// ColdSlot maps a reaction's slot to the number of the counter shard that counts the reaction, for videos with
+	// few writes. A video's count is the sum of its shards, so any mapping is correct, but fewer shards make reads
+	// cheaper. ColdSlot must be fast and safe for concurrent use. The default returns its argument. On CockroachDB,
+	// the lowest slot number of the region that stores the reaction is used instead.
 	ColdSlot func(storage.Slot) storage.Slot `kong:"-"`
 }
 
@@ -82,7 +82,7 @@ type Committer struct {
 	tx       transactor
 	metrics  *metrics
 	log      *zap.Logger
-	failures []*failurelog.Log // by sqldb.Class
+	failures []*failurelog.Log // one error log for each sqldb.Class, which is the index
 	drained  chan struct{}     // closed at shutdown, when all accepted writes have finished
 
 	// outage returns an UnavailableError while the primary is down.
@@ -91,7 +91,7 @@ type Committer struct {
 	down func() <-chan struct{}
 
 	mu          sync.Mutex   // guards the fields below
-	start       func(*batch) // starts a batch's transaction; nil before Run, and after the drain
+	start       func(*batch) // starts a batch's transaction; nil before Run and after shutdown
 	closed      bool
 	slots       [storage.Slots]slotQueue
 	turns       []storage.Slot // the run queue: slots with waiting writes, in the order in which they get a transaction
@@ -129,7 +129,8 @@ func newCommitter(cfg Config, oneSlot bool, tx transactor, m *metrics, log *zap.
 
 var errDrainTimeout = errors.New("drain timed out")
 
-// Run accepts writes until ctx ends. It then commits the accepted writes, and gives up when the context finish ends.
+// Run accepts writes until ctx ends, and then commits the writes that are still queued. The second context, finish,
+// limits this shutdown: when finish ends, the remaining writes fail.
 func (c *Committer) Run(ctx, finish context.Context) error {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
@@ -164,7 +165,8 @@ func (c *Committer) Set(ctx context.Context, set storage.Set) (storage.Result, e
 // SetAll queues writes in one step, and returns their replies in the same order. Each write succeeds or
 // fails on its own. While the primary is down, SetAll can take the whole request timeout.
 func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply {
-	// Most callers have an earlier deadline. A second context would cost them 1 % of a write's CPU time.
+	// Add the request timeout only if ctx has no earlier deadline. Most callers have one, and a needless
+	// context.WithTimeout would add 1 % to the CPU time of a write.
 	if end, ok := ctx.Deadline(); !ok || time.Until(end) > c.cfg.RequestTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.cfg.RequestTimeout)

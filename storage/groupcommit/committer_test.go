@@ -73,7 +73,7 @@ func inBubble(t *testing.T, cfg Config, db *scripted, test func(t *testing.T, c 
 	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, false, db, test) })
 }
 
-// inBubbleBySlots is like inBubble, but each batch holds only one slot.
+// inBubbleBySlots runs test in a synctest bubble, with a committer that writes only one slot in each transaction.
 func inBubbleBySlots(t *testing.T, cfg Config, db *scripted, test func(t *testing.T, c *Committer)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, true, db, test) })
@@ -128,8 +128,8 @@ func TestIdleCommitterAdmitsWriteAfterSlowPeriod(t *testing.T) {
 	})
 }
 
-// On CockroachDB a transaction holds one slot, so writes to other slots do not depend on
-// that transaction.
+// On CockroachDB each transaction writes only one slot, so a blocked transaction does not delay writes to other
+// slots.
 func TestBatchHoldsOneSlotOnCockroachDB(t *testing.T) {
 	t.Parallel()
 	var batches [][]storage.Set
@@ -168,7 +168,7 @@ func TestWriteWithoutTimeForCommitIsNotApplied(t *testing.T) {
 		for range 40 {
 			require.NoError(t, within(t, c, 1, time.Second))
 		}
-		locked.Store(int64(950 * time.Millisecond)) // another node holds the slot
+		locked.Store(int64(950 * time.Millisecond)) // simulates a wait for another node's lock on the slot
 		err := within(t, c, 1, time.Second)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
@@ -258,8 +258,8 @@ func TestInFlightCommitIsAwaitedWhileDatabaseIsDown(t *testing.T) {
 	})
 }
 
-// R43: while statements hit the statement timeout, a write with less time left than that
-// timeout is rejected before its deadline.
+// R43: after a statement timeout, a retry would probably take as long again. A write without that much time left
+// fails at once, instead of waiting until its deadline.
 func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {
@@ -276,7 +276,8 @@ func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 	})
 }
 
-// A statement timeout caused by one slot does not predict the latency of the other slots in the batch.
+// One slot makes a shared batch hit the statement timeout. The write to the batch's other slot is still retried,
+// although its time left is shorter than the failed attempt took.
 func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 	t.Parallel()
 	const first, blocked, other = 1, 3, 5
@@ -311,7 +312,8 @@ func TestExpiredWritesDoNotFillQueue(t *testing.T) {
 		return nil
 	}}
 	inBubble(t, Config{Workers: 1, QueueLimit: 20}, db, func(t *testing.T, c *Committer) {
-		c.update(func() { c.slots[7].batch = &batch{began: time.Now()} }) // as if its transaction were in flight
+		// Pretend that slot 7 has a transaction in flight, so that its writes stay queued.
+		c.update(func() { c.slots[7].batch = &batch{began: time.Now()} })
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() { assert.Error(t, within(t, c, 7, 100*time.Millisecond)) })
@@ -348,7 +350,8 @@ func TestDrainTimeoutFailsPendingWrites(t *testing.T) { // R44
 	})
 }
 
-// The setting that Likewise advises for CockroachDB fits this default.
+// Likewise advises CockroachDB operators to set kv.transaction.write_pipelining.max_batch_size to 2048, which is
+// enough for batches of 512 writes. If the default batch limit changes, that advice must change too.
 func TestDefaultBatchLimit(t *testing.T) {
 	require.Equal(t, 512, Config{}.WithDefaults().BatchLimit)
 }

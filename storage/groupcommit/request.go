@@ -29,9 +29,9 @@ const (
 	abandoned               // the caller has given up
 )
 
-// beginCommit marks the request as part of a COMMIT that will be answered by replyBy. It
-// returns false if the caller has given up or will time out before that time. That caller gets the
-// error "nothing was changed", so its write must stay out of the transaction.
+// beginCommit marks the write as part of a COMMIT whose reply is expected at the time replyBy. It returns false if
+// the write's caller has given up, or will time out before replyBy. The transaction must then omit the write,
+// because the caller is told that nothing was changed.
 func (r *request) beginCommit(replyBy time.Time) bool {
 	included := false
 	if replyBy.Before(r.deadline) {

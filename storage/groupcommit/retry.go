@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// restartLimit is how often a whole batch runs again after a conflict. Then each of its slots is retried alone.
+	// restartLimit is how many times a whole batch is retried after a serialization failure or a deadlock. After
+	// that, the batch is split, and each slot's writes are retried in a separate transaction.
 	restartLimit = 2
 	// throttleBase and throttleMax bound the longer backoff that applies while CockroachDB limits
 	// open transactions because it has no valid licence.
@@ -29,22 +30,26 @@ const (
 	// refusalMargin is the time that a retry needs: one backoff, plus the reply's way to the client.
 	// A write with less time left is refused instead of retried.
 	refusalMargin = sqldb.BackoffMax + 50*time.Millisecond
-	// maxCommitBudget caps the estimated duration of a COMMIT. A write with less time left than the estimate
-	// is dropped, so without a cap a few slow commits would drop most writes.
+	// maxCommitBudget caps the estimate of how long a COMMIT takes. A transaction omits each write whose deadline is
+	// nearer than the estimate. Without the cap, a few slow commits would raise the estimate until most writes
+	// failed.
 	maxCommitBudget = 250 * time.Millisecond
-	// quarantineTime is how long a slot refuses writes whose deadlines leave no time for a retry. It
-	// starts when a transaction with only that slot fails because the database or a lock is unavailable.
+	// quarantineTime is how long a slot fails fast after a database outage or a lock timeout. During this time, the
+	// slot refuses new writes whose deadlines are too near for a retry. Only a failed transaction that wrote no
+	// other slot starts a quarantine.
 	quarantineTime = 5 * time.Second
 )
 
-// retryState schedules the retries of a slot whose last transaction failed. Until the slot commits, it
-// shares no transaction, so it cannot make other slots' writes fail.
+// retryState schedules the retries of a slot whose last transaction failed. The slot gets transactions of its own
+// until one commits, so that a repeated failure does not affect the writes of other slots.
 type retryState struct {
-	cause       error
-	failures    int           // consecutive failed transactions
-	notBefore   time.Time     // the end of the backoff
-	batchLimit  int           // the most writes in the slot's next transaction
-	suspects    int           // the database rejects one write, which is among this many writes at the front of the queue
+	cause      error
+	failures   int       // consecutive failed transactions
+	notBefore  time.Time // the end of the backoff
+	batchLimit int       // the most writes in the slot's next transaction
+	// suspects is used while a failed batch is bisected to find the write that the database rejects. It is the
+	// number of writes, from the front of the queue, that could still be that write.
+	suspects    int
 	minTimeLeft time.Duration // a write with less time before its deadline is refused, not retried
 	refuseUntil time.Time     // minTimeLeft applies only to writes that arrived before this time
 }
@@ -56,7 +61,8 @@ func (s *retryState) tooLate(r *request, now time.Time) bool {
 
 // commit runs a batch. Each write then has its reply, or was certainly not applied and is back in its queue.
 func (c *Committer) commit(ctx context.Context, b *batch) {
-	slowTimer := c.dispatchAfter(slowAfter) // other slots stop waiting for this batch once it is slow
+	// If this transaction still runs after slowAfter, wake the scheduler, which then starts other slots' batches.
+	slowTimer := c.dispatchAfter(slowAfter)
 	defer slowTimer.Stop()
 
 	committed, failure := c.runBatch(ctx, b)
@@ -93,8 +99,9 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 	}
 }
 
-// unlockedSlots returns the slots that did not cause a batch's lock timeout. If no slot is locked, another row
-// caused it, such as a counter shard. It then returns nil, so that each slot is retried in its own transaction.
+// unlockedSlots is called after a batch hit a lock timeout. It returns the batch's slots that no other transaction
+// has locked, which can be retried together. If none of the slots is locked, the timeout came from another row, and
+// any slot may need that row. The result is then nil, so that each slot is retried separately.
 func (c *Committer) unlockedSlots(ctx context.Context, b *batch) []storage.Slot {
 	unlocked, err := c.tx.UnlockedSlots(ctx, slices.Clone(b.slots))
 	if err != nil || len(unlocked) == len(b.slots) {
@@ -117,7 +124,8 @@ func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Sl
 	}
 
 	if failure == nil {
-		// If only a part of a rejected batch has committed, the write that the database rejects is still queued.
+		// A failed batch is being bisected to find the write that the database rejects. This part committed, so that
+		// write is still queued. Keep the slot in transactions of its own.
 		if previous != nil && previous.suspects > 0 {
 			queue.retry = previous
 			c.unhealthy++
@@ -164,7 +172,7 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (committed *txn.Atte
 
 		if failure.Class == sqldb.Restart {
 			restarts++
-			storage.Sleep(ctx, sqldb.BackoffAfter(restarts)) // crdb does not wait between attempts
+			storage.Sleep(ctx, sqldb.BackoffAfter(restarts)) // crdb.ExecuteCtx retries without a backoff
 		}
 		return failure
 	})
@@ -217,10 +225,10 @@ func (c *Committer) refuse(r *request, err error) {
 // its writes. It returns false, without replies, if the writes were not applied and can run again.
 func (c *Committer) resolveOutcome(ctx context.Context, b *batch, failure *txn.Error) bool {
 	if len(failure.Attempt.Plan.Changes) == 0 || !guard.LookUp {
-		return false // a batch of no-ops can simply run again
+		return false // the transaction changed no reaction, so a retry is safe even if it committed
 	}
 
-	c.update(func() { b.isolated = true }) // other slots do not wait for the look-up
+	c.update(func() { b.isolated = true }) // lets other slots start transactions while the outcome is looked up
 	lastDeadline := slices.MaxFunc(b.requests, byDeadline).deadline
 
 	for tries := 1; ; tries++ {
@@ -264,9 +272,9 @@ func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Sl
 		}
 
 		switch {
-		case ctx.Err() != nil: // the drain has timed out
+		case ctx.Err() != nil: // the timeout for a graceful shutdown has passed
 			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: failure.Err})
-		case failure.Class == sqldb.Broken && len(b.requests) == 1: // the database rejects this very write
+		case failure.Class == sqldb.Broken && len(b.requests) == 1: // the write failed alone, so it caused the error
 			c.refuse(r, failure.Err)
 		default:
 			r.rollback()
@@ -277,7 +285,8 @@ func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Sl
 	queue := &c.slots[slot]
 	if len(queue.waiting) == 0 && len(writes) > 0 {
 		turn := 0
-		if b.isolated { // queue last, so that a slot that keeps failing cannot starve other slots' retries
+		// A slot whose retry has failed goes behind the other waiting slots, so that it cannot starve their retries.
+		if b.isolated {
 			turn = len(c.turns)
 		}
 		c.turns = slices.Insert(c.turns, turn, slot)
@@ -311,7 +320,8 @@ func (c *Committer) nextRetry(previous *retryState, b *batch, failure *txn.Error
 		longest := min(throttleBase<<min(retry.failures, 16), throttleMax, time.Until(firstDeadline)-refusalMargin)
 		wait = longest/2 + rand.N(max(longest/2, 1)) //nolint:gosec // jitter
 
-	case statementTimedOut && len(b.slots) == 1: // the slot's next attempt will probably take as long
+	// A retry will probably take as long as the attempt that timed out, so refuse writes with less time left.
+	case statementTimedOut && len(b.slots) == 1:
 		retry.minTimeLeft = max(refusalMargin, time.Since(b.began))
 	}
 

@@ -141,13 +141,13 @@ func TestUnavailableSlotsDelayOtherSlotsOnce(t *testing.T) {
 	require.LessOrEqual(t, db.maxInFlight, 1+retriesPerWorker, "as many attempts as there are connections")
 }
 
-// lockedHeadsDB is a fake database in which other nodes have locked the heads of some slots.
+// lockedHeadsDB is a fake database in which other nodes hold the write locks of some slots.
 type lockedHeadsDB struct {
 	*scripted
 	held map[storage.Slot]bool
 }
 
-// newLockedHeadsDB locks more slots than the committer can retry concurrently.
+// newLockedHeadsDB returns a fake database with more locked slots than the committer has connections for retries.
 func newLockedHeadsDB() lockedHeadsDB {
 	h := lockedHeadsDB{held: map[storage.Slot]bool{}}
 	for slot := range storage.Slot(2 * retriesPerWorker) {
@@ -203,7 +203,8 @@ func TestLockedSlotsDelayTheirBatchOnce(t *testing.T) {
 	})
 }
 
-// Locked slots that use up the retry limit must not block unlocked slots.
+// The retries of slots that other nodes have locked occupy all connections for retries. Writes to unlocked slots
+// must still commit promptly.
 func TestUnlockedSlotsDoNotWaitForRetryLimit(t *testing.T) {
 	t.Parallel()
 	writeWithLockedHeads(t, func(slot storage.Slot, once func()) {
@@ -217,9 +218,8 @@ func TestUnlockedSlotsDoNotWaitForRetryLimit(t *testing.T) {
 	})
 }
 
-// A write is rejected immediately if it has less time left than the slot's last attempt
-// took. This quarantine expires, because only a new attempt can show that the slot has
-// recovered.
+// After a statement timeout, a slot refuses writes with short deadlines, but only for quarantineTime. Otherwise, if
+// all deadlines were short, no transaction would run again to show that the slot has recovered.
 func TestQuarantineExpiresForShortDeadlines(t *testing.T) {
 	t.Parallel()
 	recovered := false
@@ -335,7 +335,8 @@ func TestFailedSharedBatchQuarantinesNoSlot(t *testing.T) {
 	})
 }
 
-// Another transaction holds a counter shard of slot 0, so no slot's head is locked.
+// A batch hits a lock timeout on a counter shard that only the write to slot 0 needs. The writes to the batch's
+// other slots must succeed when they are retried.
 func TestLockedCounterShardFailsOnlyItsSlot(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {

@@ -25,8 +25,8 @@ type slotQueue struct {
 	waiting []*request
 	batch   *batch      // the slot's transaction in flight, or nil
 	retry   *retryState // nil unless the slot's last transaction failed
-	// unlocked means that this slot's last batch timed out on the lock of another slot. Unlocked slots
-	// share a batch only with each other, so that their next batch does not wait for that lock again.
+	// unlocked is set if the slot's last batch hit a lock timeout that another slot of the batch caused. Slots with
+	// this flag are batched only with each other, which keeps the locked slot out of their retry.
 	unlocked bool
 }
 
@@ -40,8 +40,8 @@ type batch struct {
 	requests     []*request
 	slots        []storage.Slot
 	began        time.Time
-	concurrent   int           // batches in flight when this batch started, itself included, without slow and isolated batches
-	isolated     bool          // the batch retries one slot, or looks up an unknown outcome
+	concurrent   int           // how many healthy batches (not slow, not retried) ran at the start, including this one
+	isolated     bool          // the batch is a retry for one slot, or is checking whether its COMMIT succeeded
 	commitBudget time.Duration // the expected duration of COMMIT; the batch omits a write whose deadline is nearer
 	commitSentAt time.Time
 }
@@ -54,7 +54,7 @@ func (b *batch) detached(now time.Time) bool { return b.isolated || now.Sub(b.be
 // failure, and regular otherwise.
 type inFlight struct {
 	regular, detached int
-	isolated          int    // detached batches that recover from a failure
+	isolated          int    // batches that are retries, or are checking whether their COMMIT succeeded
 	newest            *batch // the regular batch that started last
 }
 
@@ -102,7 +102,7 @@ func (c *Committer) update(change func()) {
 	}
 }
 
-// dispatchAfter sets a timer that, after d, starts every transaction that may start by then.
+// dispatchAfter runs the scheduler again after d, for example to start a retry when its backoff has ended.
 func (c *Committer) dispatchAfter(d time.Duration) *time.Timer {
 	return time.AfterFunc(d, func() { c.update(func() {}) })
 }
@@ -117,11 +117,14 @@ func (c *Committer) capacityLocked(running inFlight, now time.Time) (regular, re
 	ready := c.readyLocked(running, now)
 	lingering := ready < c.lingerFor && now.Before(c.lingerUntil)
 	freeWorker := running.regular < c.cfg.Workers && !lingering
-	// A full batch gains nothing by waiting, so it may run beside a worker's current batch.
+	// Writes normally wait for the running transaction, so that the next batch grows. A full batch cannot grow, so
+	// it may start at once, up to two transactions for each worker.
 	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-running.isolated < 2*c.cfg.Workers
 
 	belowRetryLimit := running.detached < c.cfg.Workers*retriesPerWorker
-	firstRetry := running.isolated == 0 && running.regular > 0 // slow batches alone must not stop all retries
+	// Slow transactions count against the retry limit. Allow one retry beyond the limit, so that they cannot block
+	// all retries.
+	firstRetry := running.isolated == 0 && running.regular > 0
 
 	return freeWorker || fullBatch, c.unhealthy > 0 && (belowRetryLimit || firstRetry)
 }
@@ -164,7 +167,7 @@ func (c *Committer) nextBatchLocked() *batch {
 		return nil
 	}
 
-	// Only the batch's last slot can have writes that did not fit.
+	// If the batch filled up, the slot that was added last may still have queued writes. Schedule that slot again.
 	last := next.slots[len(next.slots)-1]
 	if len(c.slots[last].waiting) > 0 {
 		c.insertTurnLocked(last)
@@ -182,7 +185,7 @@ func (c *Committer) mayJoinLocked(b *batch, queue *slotQueue) bool {
 		return true
 	case len(b.requests) >= c.cfg.BatchLimit || c.oneSlot:
 		return false
-	case b.isolated || queue.retry != nil: // a slot that is retried shares no transaction
+	case b.isolated || queue.retry != nil: // a failed slot is retried alone, so it cannot make other slots fail
 		return false
 	default:
 		return queue.unlocked == c.slots[b.slots[0]].unlocked
@@ -233,7 +236,7 @@ func (c *Committer) pruneLocked(queue *slotQueue, now time.Time) {
 	for _, r := range queue.waiting {
 		switch {
 		case !now.Before(r.deadline) || r.state.Load() == abandoned:
-			// The caller needs no reply.
+			// Drop the write without a reply, because its caller has stopped waiting.
 		case queue.retry != nil && queue.retry.tooLate(r, now):
 			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: queue.retry.cause})
 		default:
@@ -249,19 +252,22 @@ func (c *Committer) pruneLocked(queue *slotQueue, now time.Time) {
 // committedLocked records the latency of a committed batch, and decides whether the next batch waits for
 // more writes.
 //
-// A transaction costs the database about ten statements, however few writes it has. So the next batch
-// waits if this batch had several writes, and closely followed other concurrent writes. It waits for as
-// many writes as were just in flight or waiting. Clients that each wait for their reply reach that
-// number at once, and a single client never waits.
+// A transaction costs about ten statements, however few writes it has, so larger batches are cheaper. Under steady
+// concurrent load, the next batch therefore waits up to maxLinger for more writes. Its target size is the number of
+// writes in this batch plus the number queued. Clients that write again after each reply reach the target quickly. A
+// single sequential client is never delayed.
 func (c *Committer) committedLocked(b *batch, now time.Time) {
 	running := c.inFlightLocked(now)
-	// A worker that ran two batches at once needed only half of the time for each batch.
+	// The latency estimate predicts how fast the queue drains. Two concurrent batches drain it twice as fast, so
+	// divide the duration by the number of concurrent batches per worker.
 	perWorker := (max(b.concurrent, running.regular) + c.cfg.Workers - 1) / c.cfg.Workers
 	c.latency.add(min(now.Sub(b.began), slowAfter) / time.Duration(perWorker))
 	c.commitTime.add(now.Sub(b.commitSentAt))
 
 	writes := len(b.requests) + c.readyLocked(running, now)
-	busy := b.began.Sub(c.lingerUntil) < maxLinger // this batch closely followed concurrent writes
+	// The load is steady if this batch began within a few milliseconds of a commit at which several writes were
+	// pending.
+	busy := b.began.Sub(c.lingerUntil) < maxLinger
 
 	c.lingerFor = 0
 	c.lingerUntil = time.Time{}

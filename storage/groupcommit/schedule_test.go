@@ -74,7 +74,7 @@ type faultyDatabase struct {
 	scripted
 	mu                sync.Mutex
 	rng               *rand.Rand
-	order             map[storage.Slot][]storage.UserID // of the applied writes
+	order             map[storage.Slot][]storage.UserID // the users of each slot's committed writes, in commit order
 	outcomes          map[*txn.Attempt]bool
 	active, maxActive int
 }
@@ -114,7 +114,8 @@ func (d *faultyDatabase) LookUp(_ context.Context, att *txn.Attempt) (bool, erro
 	return d.outcomes[att], nil
 }
 
-// R9, R43: one worker is the shape of PostgreSQL, and 32 workers are the shape of CockroachDB.
+// R9, R43: the test runs with the defaults for PostgreSQL (one worker, many slots in a transaction) and for
+// CockroachDB (32 workers, one slot in a transaction).
 func TestRandomFailuresApplyEachWriteOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	for workers, oneSlot := range map[int]bool{1: false, 32: true} {
@@ -144,7 +145,8 @@ func TestRandomFailuresApplyEachWriteOnceAndInOrder(t *testing.T) {
 	}
 }
 
-// R43
+// R43: a write that the database always rejects makes only one batch with other slots' writes fail. Its slot is then
+// retried separately, and all other writes succeed.
 func TestBadWriteFailsOnlyOneSharedBatch(t *testing.T) {
 	t.Parallel()
 	var sharedFailures atomic.Int64

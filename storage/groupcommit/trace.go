@@ -13,8 +13,8 @@ import (
 // startSpan starts the span of a transaction, and links it with the span of each sampled write, in both directions.
 // It returns nil if no write is sampled.
 //
-// The first sampled write is also the span's parent. A span without a parent would need its own sampling decision, so
-// most links would point to a span that was never exported.
+// The span is a child of the first sampled write's span, so that it is sampled too. A root span would be sampled
+// independently and usually be dropped, which would break the links from the writes.
 func startSpan(ctx context.Context, requests []*request) (span trace.Span) {
 	for _, r := range requests {
 		if !r.span.IsRecording() {

@@ -16,7 +16,7 @@ import (
 	"likewise/storage/internal/txn"
 )
 
-// R53
+// R53: writes that share a transaction keep their own traces, and each trace links to the transaction's span.
 func TestTracesOfOneBatchStaySeparateAndLinkToItsTransaction(t *testing.T) {
 	var release chan struct{}
 	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {

@@ -16,8 +16,8 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// cockroachDDLTimeout limits creating or dropping a database on CockroachDB. Its schema changes
-// run as sequential jobs, and each job waits for the leases of all nodes.
+// cockroachDDLTimeout limits creating or dropping a database on CockroachDB. It is long because schema changes run
+// one after another, and each change waits until all nodes have stopped using the old schema.
 const cockroachDDLTimeout = 5 * time.Minute
 
 // ddlTimeout is how long creating or dropping a database may take.
@@ -85,8 +85,8 @@ func OnCockroachDB() bool {
 	return name == string(sqldb.CockroachDB) || name == emulated
 }
 
-// GatewayURL returns the URL of a test database at a region's own CockroachDB gateways.
-// For any other URL, such as a proxy's or a PostgreSQL server's, it returns url.
+// GatewayURL rewrites the URL of a test database so that it connects to the CockroachDB nodes of the given region.
+// It returns any other URL unchanged, such as the URL of a proxy or of a PostgreSQL server.
 func GatewayURL(url, region string) string {
 	address, _, _ := strings.Cut(url, "?")
 	name := address[strings.LastIndexByte(address, '/')+1:]

@@ -134,7 +134,7 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 	t.Cleanup(func() {
 		ctx, cancel := cleanupContext(t)
 		defer cancel()
-		_ = conn.Close(ctx) // a fault test may have broken it
+		_ = conn.Close(ctx) // the test may have broken the connection on purpose
 	})
 	return conn
 }
@@ -143,7 +143,7 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 func Exec(t testing.TB, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
 	statements := []string{sql}
-	if OnCockroachDB() { // the emulation takes one statement at a time
+	if OnCockroachDB() { // the CockroachDB emulator accepts only one statement in each query
 		statements = strings.Split(sql, ";")
 	}
 

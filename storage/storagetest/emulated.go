@@ -20,7 +20,8 @@ type emulation struct {
 
 func (e emulation) URL(database string) string { return e.gateway.URL(database) }
 
-// Close stops both servers. It fails if the emulation has refused a statement.
+// Close stops the CockroachDB emulator and the PostgreSQL server behind it. It returns an error if the emulator has
+// refused any statement of the tests.
 func (e emulation) Close(ctx context.Context) error {
 	err := errors.Join(e.gateway.Close(), e.Server.Close(ctx))
 	if refusals := e.gateway.Refusals(); len(refusals) > 0 {
@@ -29,9 +30,11 @@ func (e emulation) Close(ctx context.Context) error {
 	return err
 }
 
-// emulate migrates the template database through the emulation, and routes all tests through the emulation.
+// emulate puts the CockroachDB emulator, a proxy, in front of the PostgreSQL server. The migration of the template
+// database and all tests then connect through the emulator.
 func (s *server) emulate(ctx context.Context) error {
-	// The migration has a gateway of its own, because an open connection would prevent copies of the template.
+	// Migrate through a temporary emulator, and close it afterwards. PostgreSQL cannot copy the template database
+	// while an emulator is connected to it.
 	gateway, err := fakecockroach.New(ctx, s.pg.URL(s.template), fakecockroach.Options{})
 	if err != nil {
 		return err

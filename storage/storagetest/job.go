@@ -52,7 +52,8 @@ func StopInTransaction(tb testing.TB, url, lock string) *process.Process {
 	return signalInTransaction(tb, url, lock, syscall.SIGSTOP)
 }
 
-// KillInTransaction is StopInTransaction with SIGKILL.
+// KillInTransaction starts the background job under test in a child process, and kills it in the middle of a
+// transaction. lock is SQL that locks rows which the job needs; the job is killed while it waits for these rows.
 func KillInTransaction(tb testing.TB, url, lock string) *process.Process {
 	tb.Helper()
 	return signalInTransaction(tb, url, lock, syscall.SIGKILL)
@@ -66,7 +67,7 @@ func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal)
 	child := StartJob(tb, url)
 	UntilBlocking(tb, conn)
 	require.NoError(tb, child.Signal(signal))
-	if signal == syscall.SIGSTOP { // the child's other threads keep running for a moment
+	if signal == syscall.SIGSTOP { // SIGSTOP is asynchronous, so wait until all threads of the child have stopped
 		require.NoError(tb, process.AwaitStop(tb.Context(), child.Pid()))
 	}
 	Exec(tb, conn, "ROLLBACK")

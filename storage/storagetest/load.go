@@ -49,7 +49,7 @@ func Write(tb testing.TB, store *sqlstore.Store, video, user string, desired sto
 func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) storage.Set) {
 	tb.Helper()
 	var writes errgroup.Group
-	writes.SetLimit(500) // fits one batch, so no write is refused
+	writes.SetLimit(500) // 500 writes fit into one batch, so the store refuses none as overload
 	for i := range n {
 		writes.Go(func() error {
 			_, err := store.Set(tb.Context(), set(i))
@@ -59,8 +59,8 @@ func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) stor
 	require.NoError(tb, writes.Wait())
 }
 
-// CountAsynchronously switches a database without writes to asynchronous counting. It needs one
-// transaction, whereas projection.SetMode needs one for each slot.
+// CountAsynchronously makes a background job, instead of each write, update the counts. It is a faster substitute
+// for projection.SetMode, and is safe only on a database without writes.
 func CountAsynchronously(tb testing.TB, store *sqlstore.Store) {
 	tb.Helper()
 	require.NoError(tb, store.DB.Transact(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
@@ -127,7 +127,8 @@ func RunJob(tb testing.TB, job func(context.Context)) (stop func()) {
 	return stop
 }
 
-// AwaitSnapshot waits until the store's snapshots include all commits so far. On CockroachDB, snapshots lag by seconds.
+// AwaitSnapshot waits until store.Snapshot sees all commits so far. On CockroachDB, that method reads at a timestamp
+// several seconds in the past.
 func AwaitSnapshot(tb testing.TB, store *sqldb.DB) {
 	tb.Helper()
 	if store.Dialect() != sqldb.CockroachDB {
@@ -159,8 +160,9 @@ func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, d
 	}, disturb)
 }
 
-// ComparePairs measures sorted latencies with and without the background work that disturb starts, in seven
-// pairs of alternating order. It reports the median ratios of p50 and p99.
+// ComparePairs reports by what factor background work raises the p50 and p99 latency. disturb starts the work, and
+// measure returns sorted latencies. ComparePairs measures with and without the work seven times, alternating which
+// comes first, and reports the median factors.
 func ComparePairs(b *testing.B, measure func() []time.Duration, disturb func() (end func())) {
 	b.Helper()
 	var p50, p99 []float64

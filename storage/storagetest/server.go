@@ -54,7 +54,7 @@ type server struct {
 	pg       *postgres.Server // nil on CockroachDB
 	err      error            // why start failed
 
-	prepared prepared      // templates of Copy
+	prepared prepared      // the template databases that the function Copy has created
 	shared   sharedStandby // used by SharedStandby
 	atExit   exitCleanups  // used by AtExit
 }
@@ -188,7 +188,7 @@ func (s *server) copy(ctx context.Context, template, name string) error {
 	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize() + " TEMPLATE " + pgx.Identifier{template}.Sanitize()
 	var major int
 	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err == nil && major >= 15 {
-		create += " STRATEGY FILE_COPY" // the default since version 15 also writes the whole template to the WAL
+		create += " STRATEGY FILE_COPY" // the default, WAL_LOG, would also write the whole template to the WAL
 	}
 
 	if _, err := conn.Exec(ctx, create); err != nil {

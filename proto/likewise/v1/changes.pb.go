@@ -234,8 +234,9 @@ type ListChangesResponse struct {
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// True if more changes are waiting. Otherwise the reader should sleep, for example for 500 ms.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// Every change acknowledged before this time is on this page or an earlier one, unless it is from
-	// before the reader's start. An empty page advances this time too.
+	// The time up to which the reader has caught up. From its starting position in the log, the reader
+	// has now received every change whose write was acknowledged before this time. The time advances
+	// even if the page has no changes.
 	AsOf          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -342,11 +342,13 @@ type SetReactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The reaction after the write.
 	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	// The reaction's version after the write. Each change adds one. A new reaction starts at a number
-	// above every earlier version for this user and video.
+	// The reaction's version after the write, for use as expected_version in a later write. Each
+	// change adds one. The first version is not 1, but a large number that exceeds every version that
+	// this user's reaction to this video has had before.
 	//
-	// By default, the version reads as 0 again 24 hours after an undo. So to require NONE, send
-	// expected_version 0.
+	// An undone reaction (NONE) is deleted after 24 hours by default, and its version then becomes 0.
+	// To require that the reaction is still NONE, send expected_version 0, which matches both before
+	// and after the deletion.
 	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The reaction before the write.
 	PreviousReaction Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`

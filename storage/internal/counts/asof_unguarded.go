@@ -8,9 +8,10 @@ import (
 	"likewise/storage/guard"
 )
 
-// withAsOf gives a standby's count query a wrong as-of if the guard is off: the time of the last replayed
-// commit, which the server reads after the snapshot. A sleep in between simulates a busy server.
-// The query sleeps before it reads a table, because a pinned page would stop the replay.
+// withAsOf puts a deliberate bug into a standby's count query if a test has switched guard.Heartbeat off. The query
+// then takes its as-of from pg_last_xact_replay_timestamp(), which can be later than the query's snapshot. So the
+// counts claim to be fresher than they are. A pg_sleep widens the gap. The sleep comes before any table is read,
+// because a pinned buffer would stop WAL replay.
 func withAsOf(text string) string {
 	if guard.Heartbeat {
 		return text

@@ -56,9 +56,9 @@ func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	return r
 }
 
-// Read reads counts from one source. On the primary, the as-of is now(). The database
-// reads its clock first and takes the snapshot second. So the counts include every write
-// acknowledged before the as-of.
+// Read reads the videos' counts from the primary or from the follower, as source selects. On the primary, the
+// counts' as-of time is SQL's now(), which the database fixes before it takes the query's snapshot. So the counts
+// include every write acknowledged before that time.
 func (r *Reader) Read(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	if len(videos) == 0 {
 		return nil, nil
@@ -119,8 +119,9 @@ type countQuery struct {
 	statement countSQL
 	db        *sqldb.DB
 	primary   *pgsession.PrimaryTracker // nil on CockroachDB
-	// clockUncertainty is subtracted from the query's timestamp to get the as-of. The database node that chose the
-	// timestamp may be this far ahead of another, so the as-of could otherwise claim writes that the query missed.
+	// clockUncertainty is the maximum offset between the clocks of the database's nodes. The query's timestamp may
+	// come from a clock that is ahead. Subtracting the offset gives a time (the as-of) before which the query has
+	// certainly missed no acknowledged write.
 	clockUncertainty time.Duration
 	timeout          time.Duration
 }
@@ -139,7 +140,8 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 		return err
 	}
 
-	// Take the identity before the query. Otherwise counts from before a restore could be labelled as the restored database's.
+	// Read the database's identity, which a restore changes, before the query. If it were read afterwards, counts
+	// from just before a restore could get the new identity, and would be mistaken for current counts.
 	identity = q.db.Identity()
 
 	onStandby := q.source == storage.Follower && q.primary != nil

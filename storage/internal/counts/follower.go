@@ -58,9 +58,11 @@ type FollowerState int
 
 // The health states of a follower. It serves reads only while up, lagging or paused.
 const (
-	// FollowerUp means that the follower's lag is within the default maximum age of counts.
+	// FollowerUp means that the follower is healthy: its replication lag is within the staleness that count reads
+	// accept by default.
 	FollowerUp FollowerState = iota + 1
-	// FollowerLagging means that the follower's lag exceeds the default maximum age of counts.
+	// FollowerLagging means that the follower's replication lag exceeds the staleness that count reads accept by
+	// default.
 	FollowerLagging
 	// FollowerPaused means that WAL replay is paused. PostgreSQL only.
 	FollowerPaused
@@ -71,10 +73,12 @@ const (
 	FollowerWrongDatabase
 	// FollowerPromoted means that the server is not a standby. PostgreSQL only.
 	FollowerPromoted
-	// FollowerNoHeartbeat means that the standby has replayed no heartbeat. PostgreSQL only.
+	// FollowerNoHeartbeat means that the standby's lag is unknown, because it has not yet replayed the heartbeat
+	// row, which holds the primary's time. PostgreSQL only.
 	FollowerNoHeartbeat
-	// FollowerClockAhead means that the standby's heartbeat is ahead of the primary's clock, which was
-	// set back. On CockroachDB it means that the read's timestamp is from before a restore.
+	// FollowerClockAhead means that the follower's timestamps cannot prove how fresh its counts are. On PostgreSQL,
+	// the primary's clock was set back, so the last replicated heartbeat time lies in the future. On CockroachDB,
+	// follower reads still use a timestamp from before a restore.
 	FollowerClockAhead
 )
 
@@ -107,7 +111,7 @@ func (e *FollowerError) Unwrap() error { return e.Cause }
 type follower struct {
 	checker   followerChecker
 	query     countQuery     // each read copies this query, and sets the SQL that the last health check chose
-	clock     *storage.Clock // the primary's time; a follower read never updates it
+	clock     *storage.Clock // estimates the primary's current time, from which the follower's lag is measured
 	minAsOf   *sqldb.MinAsOf // rejects as-of times from before the primary's clock was set back
 	lastVideo lastVideo      // the video that health checks read
 	metrics   *followerMetrics
@@ -228,7 +232,8 @@ func (f *follower) watch(ctx context.Context) {
 	}
 }
 
-// publish applies a health check's result to requests and metrics, and logs a state change.
+// publish stores a health check's result, which decides whether later reads may use the follower. It also updates
+// the metrics, and logs a change of state.
 func (f *follower) publish(status followerStatus) {
 	last := f.status.Load()
 	if status.asOf.IsZero() {

@@ -17,14 +17,14 @@ const followerHistory = time.Hour
 // CockroachDB keeps. Otherwise the versions could expire while the read runs.
 const historyMargin = time.Minute
 
-// staleReadAges returns the timestamp ages to try when a read at the default timestamp,
-// follower_read_timestamp(), fails.
+// staleReadAges returns how far into the past to try AS OF SYSTEM TIME reads, when a read at CockroachDB's
+// follower_read_timestamp() fails.
 func staleReadAges() []time.Duration {
 	return []time.Duration{10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute, 30 * time.Minute}
 }
 
-// prober reads counts from the follower at a timestamp, like a request, and returns the
-// result's as-of. The zero time selects the database's default timestamp.
+// prober runs a trial read of counts on the local replicas, at a given timestamp. It returns the time up to which
+// the result includes all writes. The zero time selects follower_read_timestamp().
 type prober interface {
 	probe(ctx context.Context, at time.Time) (asOf time.Time, err error)
 }
@@ -37,11 +37,11 @@ type readableTime struct {
 	asOf time.Time
 }
 
-// staleSearch finds the newest timestamp that a partitioned region can read. The region's replicas
-// serve reads up to the closed timestamp (the time up to which they have all writes), which the partition stops.
-// Reads at later timestamps block until they time out. The search runs in the background, so that no request waits
-// for such a timeout. A replica that has served a timestamp keeps serving it and all earlier timestamps. The
-// search therefore remembers the newest whole second that succeeded, and tries newer timestamps.
+// staleSearch finds the newest timestamp at which a region can still read during a network partition. CockroachDB's
+// replicas serve reads only up to their closed timestamp, the time up to which they have all writes. During a
+// partition that timestamp stops advancing, and reads at later timestamps block until they time out. The search runs
+// in the background, so that no request waits for such a timeout. A timestamp that a replica has served stays
+// readable there, so the search remembers its newest success and tries only to improve on it.
 //
 // It is a state machine that advances with each round of trial reads.
 type staleSearch struct {
@@ -63,7 +63,7 @@ func (s *staleSearch) round(ctx context.Context, now time.Time, p prober) (reada
 	}
 
 	if s.best.Before(now.Add(historyMargin - followerHistory)) {
-		s.best = time.Time{} // CockroachDB will soon delete the row versions of that time
+		s.best = time.Time{} // too old to read: CockroachDB will soon garbage-collect that time's row versions
 	}
 	if s.best.IsZero() {
 		return s.search(ctx, now, p)
@@ -135,7 +135,9 @@ type staleReadChecker struct {
 // may block, so they use their own connection pool, which has a short statement timeout.
 func newStaleReadChecker(query countQuery, db *sqldb.DB, video *lastVideo) *staleReadChecker {
 	query.pool = db.Probes
-	query.timeout = 5 * db.Timeouts.Probe // expires if the server does not even report its statement timeout
+	// The server's statement timeout normally fires first. This longer client-side timeout covers a server that
+	// hangs.
+	query.timeout = 5 * db.Timeouts.Probe
 
 	return &staleReadChecker{query: query, sql: db.SQL, clock: db.Clock(), lastVideo: video, statement: &query.statement}
 }
@@ -161,8 +163,8 @@ func (s *staleReadChecker) check(ctx context.Context) followerStatus {
 	return status
 }
 
-// probe reads the counts of the most recently requested video. It uses the same query as client
-// requests, so it reads rows of every region, as they do.
+// probe tests whether counts are readable at a timestamp, using the most recently requested video. It runs the same
+// query as client requests, because a simpler query could succeed while another region's rows are unreadable.
 func (s *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
 	statement, err := s.statementAt(at)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // down. A single failure may come from a recovery conflict or a load spike.
 const failuresBeforeDown = 2
 
-// reconnectInterval is how often the checker looks for a standby while the follower's URL leads to
-// a primary. It also limits one search, in which each unreachable host costs a second.
+// reconnectInterval is how often the health check reconnects to find another standby, after its standby was
+// promoted. It is also the timeout of one reconnect, which can take a second for each unreachable host in the URL.
 const reconnectInterval = 5 * time.Second
 
 // standbyChecker checks the health of a hot standby.
@@ -37,7 +37,7 @@ type standbyChecker struct {
 // standbyReport is the result of the health query on a standby.
 type standbyReport struct {
 	recovering, paused bool
-	otherIdentity      bool       // the heartbeat is from another database, or predates a restart
+	otherIdentity      bool       // the standby follows another database, or has not replayed the primary's restart
 	heartbeat          *time.Time // nil if the standby has replayed no heartbeat
 }
 
@@ -59,15 +59,15 @@ func (s *standbyChecker) check(ctx context.Context) followerStatus {
 	return s.last
 }
 
-// reconnect replaces the pool's connections, because a promotion leaves them open. A new connection
-// can reach a standby through another host of the URL, a DNS name or a load balancer.
-// reconnect waits for that connection, so that a slow search does not fail the next health check.
+// reconnect replaces the pool's connections, which stay open to a standby even after its promotion. A new connection
+// may reach another standby, through another host of the URL, a DNS name or a load balancer. Trying several hosts
+// can exceed a health check's timeout, so reconnect opens the first connection itself.
 func (s *standbyChecker) reconnect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reconnectInterval)
 	defer cancel()
 
 	s.pool.Reset()
-	_ = s.pool.Ping(ctx) // the next health check reports a failure
+	_ = s.pool.Ping(ctx) // if the ping fails, the next health check fails too and reports the error
 	s.reconnected = time.Now()
 }
 

@@ -130,7 +130,8 @@ func TestFollowerProbeUpdatesStateAndLogsOnce(t *testing.T) {
 	require.Equal(t, 3, logs.Len())
 }
 
-// A follower's as-of is in the past, so it must never set the store's clock.
+// A follower read must not update the store's estimate of the primary's time. The follower's timestamps lag, so
+// stale counts would then look fresh.
 func TestFollowerAsOfDoesNotSetClock(t *testing.T) {
 	t.Parallel()
 	var clock storage.Clock

@@ -5,6 +5,7 @@
 //	primary.go       checks that the current primary ran a statement
 //	oldsnapshot.go   measures the age of the oldest open snapshot
 //
-// Every transaction that locks or writes must start with [SendBatch] or [Send].
-// So must a read for a request: without statement_timeout, a blocked read outlives its client.
+// Behind a pooler, only [SendBatch] and [Send] apply the timeouts. So every transaction that locks, writes or reads
+// for a client must start with one of them. Otherwise a blocked statement could keep running after its client has
+// left.
 package pgsession

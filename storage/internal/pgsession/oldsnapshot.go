@@ -10,10 +10,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// OldestSnapshotSQL finds the oldest open snapshot: the oldest backend_xmin of this database's sessions and of
-// standbys. Every database user may read that column; xact_start would need pg_read_all_stats.
-// The query skips VACUUM, whose snapshot retains no rows. The query's own snapshot counts, but
-// does not look old on an idle database, because heartbeat writes advance it.
+// OldestSnapshotSQL returns the oldest backend_xmin of this database's sessions and of standbys. It avoids
+// xact_start, which would need the role pg_read_all_stats. It ignores VACUUM, whose snapshot retains no dead rows. A
+// result that stays the same means that a snapshot is being held. An idle database causes no false alarm, because
+// the nodes' periodic heartbeat writes keep advancing the transaction id.
 //
 //go:embed oldest_xmin.sql
 var OldestSnapshotSQL string

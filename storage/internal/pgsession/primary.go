@@ -61,7 +61,7 @@ type PrimaryTracker struct {
 
 	mu        sync.Mutex
 	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
-	loggedAt  int64           // guarded by mu; the highest timeline when a replaced primary was last logged
+	loggedAt  int64           // guarded by mu; the newest timeline at the last warning, to warn once for each failover
 }
 
 // status is what a server reports about itself: whether it is a standby, and which database it holds.
@@ -95,7 +95,9 @@ func (t *PrimaryTracker) ValidateConnect(ctx context.Context, conn *pgconn.PgCon
 	before := t.current.Load()
 
 	s, err := readStatus(ctx, conn, t.sql())
-	if before == nil && t.Unsupported(err) { // later, the fallback could admit a replaced primary
+	// Only the first check may fall back to the query without a timeline. If later checks could, an old primary that
+	// fails to report its timeline would be accepted after a failover.
+	if before == nil && t.Unsupported(err) {
 		cause := err
 		s, err = readStatus(ctx, conn, t.FallbackSQL)
 		if err == nil && !s.inRecovery {
@@ -151,25 +153,27 @@ func (t *PrimaryTracker) Query(
 	ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any,
 ) (identity string, err error) {
 	if t == nil {
-		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error
+		rows, _ := pool.Query(ctx, sql, args...) // pgx also reports the error through rows, so scan returns it
 		defer rows.Close()
 		return "", scan(rows)
 	}
 
 	batch := &pgx.Batch{}
 	batch.Queue(sql, args...).Query(scan)
-	t.Queue(batch, &identity) // last, to notice a restore that ended while the statement was blocked
+	// Check the server after the statement. The statement may wait for a restore's locks and then read restored
+	// data, for which an earlier check would return an outdated identity.
+	t.Queue(batch, &identity)
 
 	err = Send(ctx, pool, batch)
 	if IsRefusal(err) {
-		pool.Reset() // new connections try the other hosts
+		pool.Reset() // the server is not the primary; new connections try the URL's other hosts
 	}
 	return identity, err
 }
 
-// check returns an error for a standby or a replaced primary, and otherwise records the server's
-// status. before is the status known when the query was sent; it keeps a late reply from
-// replacing a newer status.
+// check returns an error if s describes a standby, or an old primary after a failover. Otherwise it stores s. The
+// argument before is the status that was stored when the query was sent. If another query has replaced that status
+// since, s may be outdated and is not stored.
 func (t *PrimaryTracker) check(s status, before *status) error {
 	if s.inRecovery {
 		return errStandby
@@ -198,7 +202,9 @@ func (t *PrimaryTracker) checkTimeline(system, timeline int64) error {
 	defer t.mu.Unlock()
 
 	if highest := t.timelines[system]; timeline < highest {
-		if t.loggedAt != highest { // log once for each promotion, because callers log only the first error of an outage
+		// Warn once for each failover. Callers log only the first error of an outage, so they might never log this
+		// error.
+		if t.loggedAt != highest {
 			t.loggedAt = highest
 			t.Log.Warn("refusing a database server",
 				zap.Error(ErrReplaced), zap.Int64("timeline", timeline), zap.Int64("current_timeline", highest))

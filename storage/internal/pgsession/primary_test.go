@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// R46
+// R46: a lower timeline marks a server as an old primary only among servers with the same system identifier.
 func TestTimelinesAreComparedWithinOneSystem(t *testing.T) {
 	t.Parallel()
 	changes := 0
@@ -36,7 +36,7 @@ func TestTimelinesAreComparedWithinOneSystem(t *testing.T) {
 	require.Equal(t, 1, warnings.Len(), "a replaced primary is logged once")
 }
 
-// R46
+// R46: a delayed reply to a status query must not overwrite the result of a newer query.
 func TestLateReplyKeepsNewerIdentity(t *testing.T) {
 	t.Parallel()
 	tracker := &PrimaryTracker{OnChange: func() {}, Log: zap.NewNop()}

@@ -18,21 +18,24 @@ const (
 	// settingsKey is the CustomData key under which a connection behind a pooler stores the SQL that
 	// applies its settings.
 	settingsKey = "likewise.local-settings"
-	// applicationName is a start-up parameter that poolers track for each client.
+	// applicationName is a setting that poolers preserve for each client, so transactions need not set it again.
 	applicationName = "application_name"
 )
 
 //go:embed local_settings.sql
 var localSettings string
 
-// LocalSQL returns a statement that applies settings to the current transaction, and
-// replaces synchronous_commit = off there. Names and values must contain no quote.
-// It omits TCP settings, which would apply to the pooler's socket.
+// LocalSQL returns a statement that applies settings to the current transaction only, for use behind a pooler. The
+// statement also overrides synchronous_commit = off, so that the commit is durable. TCP settings are omitted,
+// because they would affect the pooler's connection to the server. Names and values are not escaped, so they must
+// contain no quote.
 func LocalSQL(settings map[string]string) string {
 	var values strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if name != applicationName && !strings.HasPrefix(name, "tcp_") {
-			local := strings.TrimPrefix(name, "default_") // default_transaction_read_only affects only later transactions
+			// Set transaction_read_only in place of default_transaction_read_only, which would not affect the
+			// current transaction.
+			local := strings.TrimPrefix(name, "default_")
 			fmt.Fprintf(&values, "('%s', '%s'), ", local, settings[name])
 		}
 	}
@@ -54,7 +57,7 @@ func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 	if text, ok := pendingSettings(conn); ok && batch.Len() > 0 {
 		at := 0
 		if strings.HasPrefix(batch.QueuedQueries[0].SQL, "BEGIN") {
-			at = 1 // the isolation level must be chosen before any query
+			at = 1 // the settings go after BEGIN, which cannot set the isolation level once a query has run
 		}
 		batch = &pgx.Batch{QueuedQueries: slices.Insert(slices.Clone(batch.QueuedQueries), at, &pgx.QueuedQuery{SQL: text})}
 	}

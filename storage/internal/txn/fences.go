@@ -22,10 +22,10 @@ func (snap *snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys 
 func fenced(s sqldb.Statements, name sqldb.Statement) string { return s[name] }
 
 // firstVersion returns the version of a new reaction row: the start of the transaction, in microseconds since 1970.
-// The version must not depend on the row's slot, or a client could use it to watch other users' writes.
-// It stays below 2^53 until the year 2255.
+// Clients see versions, so a shared counter such as the log offset would reveal when other users write. Until the
+// year 2255 the value stays below 2^53, so JavaScript numbers hold it exactly.
 //
-// The version exceeds every version of an earlier row of the same key. A row changes far less often than once a
-// microsecond, so its version does not outrun the clock. Only the retention job deletes a row, and only long after
-// the row's last change. [storage.MinTombstoneLifetime] explains how far the clock may go back.
+// A row that is deleted and created again never repeats a version. Each change adds one, and changes are far more
+// than a microsecond apart, so the old row's version stayed below the current time. Rows are deleted only long after
+// their last change, which leaves a margin for a clock that is set back; see [storage.MinTombstoneLifetime].
 func (snap *snapshot) firstVersion(storage.Slot) int64 { return snap.began.UnixMicro() }

@@ -94,8 +94,8 @@ func fenced(s sqldb.Statements, name sqldb.Statement) string {
 	}[name]
 }
 
-// firstVersion returns the version of a new reaction row. While guard.ClockVersion is off, the version is the slot's
-// next log offset, which reveals other users' writes.
+// firstVersion returns the version of a new reaction row. If a test switches guard.ClockVersion off, the version is
+// the next offset of the slot's change log. This deliberate bug lets a client count other users' writes.
 func (snap *snapshot) firstVersion(slot storage.Slot) int64 {
 	if !guard.ClockVersion {
 		return snap.heads[slot]

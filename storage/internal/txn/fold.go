@@ -153,7 +153,9 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc
 
 	state, hasState := snap.videos[set.Video]
 	switch {
-	case set.DeletedGeneration != 0: // the clean-up of a deleted video must stop if the video was restored
+	// This write comes from the job that undoes a deleted video's reactions. Refuse it if the video was restored
+	// since.
+	case set.DeletedGeneration != 0:
 		if guard.Cleanup && (state != storage.VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
 			return Reply{Err: storage.ErrRestored}
 		}
@@ -177,8 +179,8 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc
 		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: set.Desired, Changed: r.Reaction != set.Desired}}
 	}
 
-	// Store an imported time even if the reaction is unchanged, so that the order of the records in the
-	// import file does not matter. A record without a time has the Unix time 0.
+	// Store the timestamp of an imported reaction even if the reaction is unchanged. Otherwise an older record later
+	// in the import file could overwrite this newer record. Unix time 0 means that the record has no timestamp.
 	imported := set.ImportedTime
 	if imported.Unix() > 0 && r.Reaction != storage.None && !imported.Equal(r.updatedAt) {
 		r.updatedAt = imported
@@ -212,7 +214,8 @@ func allowedIn(state storage.VideoState, set storage.Set) bool {
 	}
 }
 
-// winsAgainst reports whether the write is an imported reaction that must not replace the row, because the row is too new.
+// winsAgainst reports whether an import must leave the stored row unchanged. That is the case if the row is at least
+// as new as set.ReplaceBefore, which defaults to the imported reaction's timestamp.
 func (r *row) winsAgainst(set storage.Set) bool {
 	if set.ImportedTime.IsZero() || r.Version == 0 {
 		return false
@@ -226,7 +229,9 @@ func checkLimits(set storage.Set, current storage.Reaction) (storage.Usage, erro
 	used := storage.Usage{Reaction: set.Desired != current, Key: set.IdempotencyKey != ""}
 
 	switch {
-	case set.Desired == storage.None: // an undo always passes, and so does its retry
+	// A user can always remove a reaction. Over the limit for idempotency keys, the write succeeds without storing
+	// its key.
+	case set.Desired == storage.None:
 		return storage.Usage{Key: used.Key && !set.OverLimit.Key}, nil
 	case used.Key && set.OverLimit.Key:
 		return storage.Usage{}, &storage.LimitError{Limit: storage.LimitBytes}
@@ -291,8 +296,9 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 	r.Reaction = set.Desired
 	r.updatedAt = set.ImportedTime
 	if set.Desired == storage.None {
-		// The row of an undone reaction gets the current time. The retention job deletes such rows in the order
-		// of their times, so it would miss a row with an old time, or delete the row too early.
+		// An undone reaction gets the transaction's time (zero means now()), never an imported time. The retention
+		// job scans such rows in time order. It would miss a backdated row behind its position, or delete the row
+		// too early.
 		r.updatedAt = time.Time{}
 	}
 	p.rows[keyOf(set)] = r
@@ -348,7 +354,7 @@ func compareShards(a, b storage.ShardKey) int {
 	return cmp.Or(cmp.Compare(a.Video, b.Video), cmp.Compare(a.Slot, b.Slot))
 }
 
-// requestHash covers the fields that must be equal when a write repeats an idempotency key.
+// requestHash hashes a write's parameters, to detect an idempotency key that is reused for a different request.
 func requestHash(s storage.Set) []byte {
 	text := make([]byte, 0, 11)
 	text = binary.BigEndian.AppendUint16(text, uint16(s.Desired)) //nolint:gosec // one of three

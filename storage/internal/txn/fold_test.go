@@ -94,7 +94,7 @@ func TestFold(t *testing.T) {
 		other := with(func(s *storage.Set) { s.IdempotencyKey = "k"; s.Desired = storage.None })
 		p := fold([]storage.Set{keyed, with(func(s *storage.Set) { s.Desired = storage.None }), keyed, other}, allWaiting, emptySnapshot(1), ownSlot)
 		first := p.Replies[0].Result
-		first.Used = storage.Usage{} // a repeat counts against no limit
+		first.Used = storage.Usage{} // a replayed request uses none of the client's quota
 		require.Equal(t, first, p.Replies[2].Result)
 		require.Nil(t, p.Replies[2].Shard)
 		require.Equal(t, &storage.KeyReusedError{Key: "k"}, p.Replies[3].Err)
@@ -123,7 +123,9 @@ func TestFold(t *testing.T) {
 
 func TestFoldVideoStateDependsOnCause(t *testing.T) { // R8, R58
 	t.Parallel()
-	for cause, want := range map[storage.Cause][4]bool{ // a like and an undo on a disabled video, then on a deleted video
+	// The four values tell which writes are allowed: a like and an undo on a disabled video, then both on a deleted
+	// video.
+	for cause, want := range map[storage.Cause][4]bool{
 		storage.CauseUser:    {false, false, false, false},
 		storage.CauseImport:  {true, true, false, false},
 		storage.CauseAdmin:   {true, true, false, true},
@@ -138,7 +140,8 @@ func TestFoldVideoStateDependsOnCause(t *testing.T) { // R8, R58
 	}
 }
 
-// A reaction is counted in at most one counter shard, and a batch's deltas match its rows.
+// A reaction is counted in at most one counter shard. The amounts that a batch adds to the counts equal the changes
+// that it makes to the reaction rows.
 func TestFoldDeltasFollowRows(t *testing.T) { // R26
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// A hot video's count is spread over many counter shards. A video becomes hot when, on average, hotThreshold of its
-	// writes hold locks at once. It becomes cold again below coldThreshold. The gap between the thresholds prevents flapping.
+	// These thresholds apply to a video's lock contention: its writes per second times the seconds that a commit
+	// holds its locks. At hotThreshold the video becomes hot, and its count is spread over many rows (counter
+	// shards). Below coldThreshold the spreading stops. The gap between the thresholds prevents flapping.
 	hotThreshold  = 0.5
 	coldThreshold = 0.1
 
@@ -25,13 +26,13 @@ const (
 	maxTrackedVideos = 16384
 )
 
-// hotDetector measures how much the commits of each video overlap on this node: writes per
-// second times the seconds that a commit holds its locks (Little's law). Its state is
-// neither stored nor shared, because counts are correct with any choice of counter shard. It
-// is safe for concurrent use.
+// hotDetector finds the videos whose writes contend for the locks on their counter shards. It measures contention as
+// writes per second times the seconds that a commit holds its locks (Little's law). Each node measures only its own
+// writes, in memory, because a wrong result affects only speed and never the counts. It is safe for concurrent use.
 type hotDetector struct {
-	threshold float64 // hotThreshold, except in tests that need every video cold
-	// lockHoldFactor times the duration of a commit's round trip estimates how long the commit holds its locks.
+	threshold float64 // the contention at which a video becomes hot; only tests change it from hotThreshold
+	// lockHoldFactor is the estimated ratio of the time that a commit holds its locks to the commit's latency.
+	// CockroachDB still holds locks after it has answered COMMIT.
 	lockHoldFactor int64
 
 	mu           sync.Mutex
@@ -52,9 +53,9 @@ func newHotDetector(lockHoldFactor int64) *hotDetector {
 	return &hotDetector{threshold: hotThreshold, lockHoldFactor: lockHoldFactor, videos: map[storage.VideoID]*writeRate{}}
 }
 
-// slot chooses which counter shard (row of a video's count) counts a new reaction. A busy video
-// uses own, the reaction's slot, so that concurrent commits share no row. Other videos use cold,
-// a shard that many slots share, so that count reads sum few rows.
+// slot returns the number of the counter shard (a row of the video's count) for a new reaction. For a busy video it
+// returns the argument own, which differs for each slot, so concurrent commits update different rows. Otherwise it
+// returns the argument cold, which many slots share, so count reads sum few rows.
 func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storage.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -162,7 +163,7 @@ func (h *hotDetector) hottest(now time.Time) (hot int, most float64) {
 // skew returns the write rate of the busiest slot divided by the mean rate of the recently
 // written slots. It returns 0 if no slot was written recently.
 func (h *hotDetector) skew(now time.Time) float64 {
-	const minActiveRate = 0.01 // writes per second; equals a single write 5 s ago
+	const minActiveRate = 0.01 // writes per second; the rate decays to this value about 5 s after a single write
 
 	h.mu.Lock()
 	defer h.mu.Unlock()

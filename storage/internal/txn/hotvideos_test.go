@@ -28,7 +28,7 @@ func TestHotVideoDetector(t *testing.T) {
 	t.Run("a hot video is counted per slot, other videos in their cold slot", func(t *testing.T) {
 		t.Parallel()
 		h := newHotDetector(1)
-		now := write(h, "hot", start, 200) // 200/s for 5 ms each: the lock is always held
+		now := write(h, "hot", start, 200) // 200 writes a second, each locking for 5 ms: the lock is always held
 		write(h, "cold", now, 10)
 		require.Equal(t, storage.Slot(7), h.slot("hot", 7, 0))
 		require.Equal(t, storage.Slot(0), h.slot("cold", 7, 0))
@@ -50,7 +50,9 @@ func TestHotVideoDetector(t *testing.T) {
 	t.Run("lock time after the response to COMMIT counts too", func(t *testing.T) {
 		t.Parallel()
 		short, long := newHotDetector(sqldb.PostgreSQL.Traits().LockHold), newHotDetector(sqldb.CockroachDB.Traits().LockHold)
-		write(short, "cat", start, 70) // by response times alone, the lock is held a third of the time
+		// 70 writes a second with 5 ms latency hold the lock 35 % of the time, which is below hotThreshold.
+		// CockroachDB holds locks beyond the reply to COMMIT, so there the same load makes the video hot.
+		write(short, "cat", start, 70)
 		write(long, "cat", start, 70)
 		require.Equal(t, storage.Slot(0), short.slot("cat", 7, 0))
 		require.Equal(t, storage.Slot(7), long.slot("cat", 7, 0))

@@ -17,7 +17,7 @@ import (
 // that the transaction has ended. It then checks whether the slot's change log holds the transaction's
 // first entry.
 func (r *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
-	att.shards = nil // the values of an interrupted round trip may be incomplete
+	att.shards = nil // discard the counts that the transaction returned, because its response may have been cut off
 
 	ctx, cancel := context.WithTimeoutCause(ctx, r.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
@@ -54,7 +54,8 @@ func (r *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 		err = storage.ErrStaleMap
 	}
 	if sqldb.IsStalePlacement(err) {
-		r.db.SQL.Invalidate(placement) // rows have moved between regions, so the next look-up must not filter by region
+		// The cached map from slots to regions is outdated. Drop it, so that the next try searches all regions.
+		r.db.SQL.Invalidate(placement)
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)

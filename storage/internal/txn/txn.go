@@ -46,7 +46,9 @@ func (r *Runner) counterSlots(placement *sqldb.Placement, async map[storage.Slot
 	}
 
 	return func(video storage.VideoID, slot storage.Slot) storage.Slot {
-		if async[slot] { // a background job counts this slot's changes in bulk, so even a busy video needs no extra shards
+		// A background job updates this slot's counts in bulk. Writes then do not contend for the counter shard, so
+		// even a busy video needs no extra shards.
+		if async[slot] {
 			return cold(slot)
 		}
 		return r.detector.slot(video, slot, cold(slot))
@@ -86,8 +88,9 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Err.Error() }
 
-// SQLState tells crdb.ExecuteCtx whether to run the transaction again: that function retries on "40001".
-// SQLState never returns the code of e.Err, which could cause the retry of a transaction that has committed.
+// SQLState tells crdb.ExecuteCtx whether to retry the transaction, which that function does for the code "40001".
+// The code depends on e.Class, not on e.Err. The database can also return 40001 when the transaction may already
+// have committed, and a retry could then apply the writes twice.
 func (e *Error) SQLState() string {
 	if e.Class == sqldb.Restart {
 		return "40001"
@@ -104,7 +107,7 @@ func (r *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(
 
 	conn, err := r.db.Acquire(ctx, r.db.Writes)
 	if err != nil {
-		return nil, &Error{Class: sqldb.Outage, Err: err} // includes a wrong password
+		return nil, &Error{Class: sqldb.Outage, Err: err} // any failure to connect is an outage, even a wrong password
 	}
 	defer r.db.Release(ctx, conn)
 
@@ -114,10 +117,10 @@ func (r *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(
 	}
 
 	if failure.Class == sqldb.Outage && sqldb.EndsSession(failure.Err) {
-		_ = conn.Conn().Close(ctx) // the session may stay unusable, for example read-only
+		_ = conn.Conn().Close(ctx) // do not reuse the connection: its server may, for example, have become read-only
 	}
 	if sqldb.IsShutdown(failure.Err) {
-		r.db.Writes.Reset() // the other connections to this server would each fail too
+		r.db.Writes.Reset() // the server is shutting down, so the pool's other connections are broken too
 	}
 	return nil, failure
 }
@@ -148,8 +151,8 @@ func (r *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	}
 	r.db.Clock().Observe(att.committedAt)
 
-	// On PostgreSQL, imported writes do not count towards a video's write rate. An import runs only two
-	// transactions at once there, so spreading the video over more counter shards would only add work.
+	// On PostgreSQL, an import must not make a video look busy, which would spread its count over more rows. An
+	// import runs only two transactions at once there, so it causes little lock contention for more rows to relieve.
 	imported := !sets[0].ImportedTime.IsZero()
 	if !imported || r.db.SQL.Traits.OneSlot {
 		now := time.Now()
@@ -195,7 +198,8 @@ func (r *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqld
 		return snapshot{}, err
 	}
 
-	if guard.ExactHeads && len(snap.heads) != len(keys.slots) { // a slot whose row was not found is not locked
+	// If the locking query missed a slot's row, that slot is not locked, and writing to it would be unsafe.
+	if guard.ExactHeads && len(snap.heads) != len(keys.slots) {
 		return snapshot{}, storage.ErrStaleMap
 	}
 	return snap, nil
@@ -254,7 +258,7 @@ func (snap *snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements,
 // write is a write transaction's second round trip. It sends COMMIT together with the writes, so Go code cannot abort
 // the transaction, and every check must raise an error in SQL. The returned stage tells where an error occurred.
 func (r *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Statements, att *Attempt) (sqldb.Stage, error) {
-	succeeded := 0 // statements, up to and including COMMIT
+	succeeded := 0 // counts the statements that have succeeded, up to and including COMMIT
 	done := func() { succeeded++ }
 
 	batch := &pgx.Batch{}
@@ -277,7 +281,7 @@ func (r *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	case succeeded == writes:
 		return sqldb.AtCommit, err
 	case !att.committedAt.IsZero() && !sqldb.Warned(conn):
-		return sqldb.Committed, nil // a failed read of counts does not fail the write
+		return sqldb.Committed, nil // ignore err: it can only come from reading counts after the successful COMMIT
 	default:
 		return sqldb.Committed, err
 	}

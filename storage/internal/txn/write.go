@@ -59,7 +59,8 @@ func keyArgs(keys []key, more ...any) []any {
 	return append([]any{sqldb.Column(keys, key.slotID), sqldb.Column(keys, key.videoID), sqldb.Column(keys, key.userID)}, more...)
 }
 
-// recordArgs returns the arguments of a statement: arrays of the keys' slots, users, videos and names, and then the arguments in more.
+// recordArgs returns SQL arguments for idempotency records: four arrays (slots, users, videos and idempotency keys),
+// followed by the arguments in more.
 func recordArgs(keys []recordKey, more ...any) []any {
 	return append([]any{
 		sqldb.Column(keys, recordKey.slotID),
@@ -164,9 +165,9 @@ func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done f
 	}
 }
 
-// queueUnchangedShards reads the counter shards for the replies to writes that changed nothing. Queue it
-// after COMMIT: on CockroachDB, reading a shard that other transactions write could restart the
-// transaction.
+// queueUnchangedShards queues a read of the counter shards for writes that changed nothing, because their replies
+// contain counts too. The read must come after COMMIT. Inside the transaction, it could conflict with other writers
+// and cause a serialization failure on CockroachDB.
 func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statements) {
 	var unchanged []storage.ShardKey
 	for _, reply := range att.Plan.Replies {
@@ -183,9 +184,9 @@ func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statement
 	}
 }
 
-// MaxReplySearch limits how many change-log entries one batch reads to include each user's own changes
-// in the counts of its replies. Without a limit, writes would slow down whenever background counting
-// lags.
+// MaxReplySearch limits how many change log entries one batch scans. With asynchronous counting, a write scans the
+// entries that are not yet counted, so that the counts in its reply include the user's own reaction. Without a
+// limit, writes would slow down as that backlog grows.
 const MaxReplySearch = 1 << 16
 
 // searchTooLong is what the SQL returns in place of a reaction if finding a user's uncounted
@@ -196,8 +197,8 @@ const searchTooLong storage.Reaction = -1
 // covers only the writes that a background job counts later.
 type replyColumns struct {
 	keys       []key
-	from, to   []int64 // the range of the log that may hold uncounted changes of the key
-	withCounts []bool  // true for the first key of each video
+	from, to   []int64 // for each key, the change log offsets to scan for changes that the counts still lack
+	withCounts []bool  // whether to read the video's counts for this key; true only once for each video
 	results    []*storage.Result
 	reactions  []storage.Reaction // each key's reaction after the transaction
 }
@@ -211,7 +212,7 @@ func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) 
 
 		r := cmp.Or(snap.rows[keyOf(set)], &row{})
 		var from int64
-		if r.versionRead == 0 { // the row is new, so the search starts at this transaction's changes
+		if r.versionRead == 0 { // the reaction row is new, so skip the change log entries from before this transaction
 			from = snap.heads[set.Slot]
 		}
 
@@ -305,9 +306,9 @@ func AddToCounterShards(tx *sqldb.Tx, deltas map[storage.ShardKey]storage.Tally)
 	att.queueShards(tx.Batch, tx.DB.SQL.Anywhere, func() {})
 }
 
-// WithUncounted returns a video's stored counts plus one user's changes that background counting has not
-// reached. counted is the user's reaction that the stored counts include, or nil if they are up to date.
-// The result is nil if that reaction is unknown, or a count would be negative.
+// WithUncounted adjusts a video's stored counts, which may lag, so that they include one user's current reaction.
+// counted is the user's earlier reaction that the stored counts still reflect, or nil if they need no adjustment.
+// The result is nil if the earlier reaction could not be determined, or if a count would be negative.
 func WithUncounted(stored storage.Tally, counted *storage.Reaction, current storage.Reaction, asOf time.Time) *storage.Counts {
 	before := *cmp.Or(counted, &current)
 	sum := stored.Plus(storage.Transition(before, current))

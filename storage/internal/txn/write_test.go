@@ -56,8 +56,8 @@ func randomSnapshot(t *rapid.T, sets []storage.Set) snapshot {
 	return snap
 }
 
-// R20: no statement may contain a row twice. On both databases, such a statement fails or
-// changes the row only once.
+// R20: the array arguments of a statement must not name the same row twice. An upsert would then fail, and an UPDATE
+// would apply only one of the two changes.
 func TestBatchHasNoDuplicateRows(t *testing.T) {
 	t.Parallel()
 	texts, err := sqldb.Scope{Dialect: sqldb.CockroachDB.Traits()}.Statements()
@@ -100,8 +100,8 @@ func repeatedRows(query *pgx.QueuedQuery) (repeated []string) {
 	return repeated
 }
 
-// keyColumnsOf returns the columns that identify a row of an unnest call. In the change log, slot
-// and offset are the key. If a row has a slot, its counter slot is not part of the key.
+// keyColumnsOf returns the columns whose values must be unique together among the rows of an unnest call. It infers
+// the target table from the call's column names.
 func keyColumnsOf(call sqltext.Unnest) []string {
 	switch {
 	case slices.Contains(call.Names, "log_offset"):
