@@ -23,7 +23,8 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// concurrentPages leaves two of the four connections of DB.Snapshot to the background jobs.
+// concurrentPages limits concurrent reads of the change log. They share a pool of four connections with the
+// background jobs, so two connections stay free for these jobs.
 const concurrentPages = 2
 
 var errBadRequest = errors.New("want a page size of at least 256, and a range of slots within 0 to 255")
@@ -46,14 +47,15 @@ type Request struct {
 	Time   time.Time
 	// First and Last are the range of slots to read, inclusive.
 	First, Last storage.Slot
-	// PageSize is the maximum number of changes. It is at least 256, so that every slot can advance.
+	// PageSize is the maximum number of changes in the page. It must be at least 256, so that the page has room for
+	// one change from each of the 256 slots.
 	PageSize int
 }
 
 // Change is one transition of a user's reaction to a video.
 type Change struct {
-	// ID is the slot, the offset and the start of the attempt_id. After a restore, a new change at the
-	// same offset has another ID.
+	// ID identifies the change. It consists of the slot, the log offset and a prefix of the transaction's random id.
+	// The random part keeps IDs unique when offsets are reused after a database restore.
 	ID                 string
 	Video              storage.VideoID
 	User               storage.UserID
@@ -75,13 +77,13 @@ type Page struct {
 	AsOf time.Time
 }
 
-// Reader reads pages. It is safe for concurrent use.
+// Reader reads the change log page by page. It is safe for concurrent use.
 type Reader struct {
 	db       *sqldb.DB
 	inFlight chan struct{}
 }
 
-// NewReader returns a Reader that reads two pages at once. Further calls wait.
+// NewReader returns a Reader that runs at most two List calls concurrently. Further calls wait.
 func NewReader(db *sqldb.DB) *Reader {
 	return &Reader{db: db, inFlight: make(chan struct{}, concurrentPages)}
 }
@@ -138,8 +140,9 @@ func (s *snapshot) page(ctx context.Context, req Request) (Page, error) {
 	case !c.origin.Equal(s.origin):
 		return Page{}, storage.ErrInvalidCursor
 	case s.tx.DB.SQL.Traits.FollowerReads && !s.now.After(c.snapshot):
-		// The previous page came from a node whose clock is ahead. This older snapshot would look like a restore.
-		// More is set because a consumer that stops at the end of the log must not stop here.
+		// This snapshot is no newer than the previous page's, which can happen when CockroachDB nodes' clocks
+		// differ. It may lack changes that the consumer has read, which check would mistake for a restore. So return
+		// an empty page, with More set to make the consumer ask again.
 		return Page{Cursor: req.Cursor, More: true, AsOf: c.asOf}, nil
 	}
 	if err := s.check(); err != nil {
@@ -220,8 +223,8 @@ func (s *snapshot) readChanges(ctx context.Context, ranges []logRange) ([]Change
 	return changes, nil
 }
 
-// progress returns the page's as-of, and reports whether a slot still has unread changes. Such a slot limits
-// the as-of to the changed_at of its last read change, because its unread changes committed after that time.
+// progress returns the time up to which the consumer has now read every change, and whether unread changes remain. A
+// slot with unread changes is only known to be read up to the changed_at of its last read change.
 func (s *snapshot) progress() (asOf time.Time, more bool) {
 	times := []time.Time{s.now}
 	for i, p := range s.cursor.positions {
@@ -232,7 +235,7 @@ func (s *snapshot) progress() (asOf time.Time, more bool) {
 
 	asOf = slices.MinFunc(times, time.Time.Compare).Add(-s.tx.DB.ClockOffset)
 	if previous := s.cursor.asOf; previous.After(asOf) && previous.Before(s.now) {
-		asOf = previous // the previous page's as-of also holds for this page
+		asOf = previous // earlier pages have already delivered every change up to this later time
 	}
 	return asOf, len(times) > 1
 }

@@ -62,7 +62,8 @@ func (db database) page(tb testing.TB, req Request) Page {
 	return page
 }
 
-// readAll reads until a page has no more. It returns the last page with the changes of all pages.
+// readAll reads pages until the end of the change log. It returns the last page, with the changes of all pages in
+// it.
 func (db database) readAll(tb testing.TB, req Request) Page {
 	tb.Helper()
 	page := db.page(tb, req)
@@ -174,7 +175,8 @@ func TestListSharesPagesAmongSlots(t *testing.T) {
 	require.True(t, first.AsOf.Equal(db.page(t, after(first)).AsOf), "the as-of does not go back")
 }
 
-// The change at offset n is acknowledged at second n. Its transaction began up to 10 s earlier.
+// A consumer that starts at a given time must get every change acknowledged since, even if the change's transaction
+// began earlier. Here the change at offset n is acknowledged at second n, and began up to 10 s before.
 func TestStartTimeMissesNoChange(t *testing.T) { // R27
 	t.Parallel()
 	db := newDatabase(t)
@@ -222,7 +224,8 @@ func TestListOnSweptLog(t *testing.T) { // R27
 	}
 }
 
-// R27: the sweeper deletes 1,000 changes at a time, and overtakes a reader of 256.
+// R27: the sweeper deletes 1,000 changes at a time, while a consumer reads only 256 per page. When unread changes
+// are deleted, the consumer must get an error instead of a silent gap.
 func TestSlowReaderGetsEveryChangeOrExpires(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
@@ -332,7 +335,9 @@ func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
 		return req
 	}
 	write(1500)
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = changed_at - INTERVAL '1 hour'") // only the export has these changes
+	// Backdate the changes so far. The consumer of the log then skips them, and must get these reactions from the
+	// export.
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = changed_at - INTERVAL '1 hour'")
 	stop := storagetest.Load(t, db.store, 4, 5*time.Millisecond, random)
 	began := db.now(t)
 	reactions = db.export(t, func() { write(100) })

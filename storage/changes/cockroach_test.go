@@ -39,7 +39,9 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 	require.Positive(t, db.store.DB.ClockOffset)
 	require.Equal(t, db.store.DB.ClockOffset, c.snapshot.Sub(page.AsOf))
 
-	// The emulation's snapshots do not lag, so the test forges the cursor of a newer snapshot.
+	// On CockroachDB, a page can be read from an older snapshot than the previous page, so the cursor can be past
+	// the log's end. That never happens on the fake CockroachDB, so the test edits the cursor. A cursor past the end
+	// must fail as after a restore, unless it comes from a newer snapshot. Then List must return an empty page.
 	c.positions[0].next += 10
 	_, err = db.List(t.Context(), after(Page{Cursor: c.encode()}))
 	require.ErrorAs(t, err, new(*storage.CursorRewoundError))

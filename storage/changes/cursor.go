@@ -12,7 +12,8 @@ import (
 
 const (
 	cursorFormat = 1
-	// maxCursorLength is enough for offsets up to 2^49 in every slot.
+	// maxCursorLength limits an encoded cursor, in bytes. A cursor fits even if every slot's log offset is near
+	// 2^49.
 	maxCursorLength = 4096
 	// maxMicros is the end of the year 9999, in microseconds. The API cannot return a later time.
 	maxMicros = 253402300800e6 - 1
@@ -21,7 +22,7 @@ const (
 // cursor is a consumer's place in the logs of consecutive slots.
 type cursor struct {
 	origin    time.Time // identifies the database; a restart, failover or restore keeps the origin
-	asOf      time.Time // the Page.AsOf of the cursor's page
+	asOf      time.Time // the AsOf of the Page that returned this cursor
 	snapshot  time.Time // the time of the snapshot that the page was read from
 	first     storage.Slot
 	positions []position // for the slots first, first+1 and so on
@@ -30,7 +31,7 @@ type cursor struct {
 // position is a consumer's place in one slot's log.
 type position struct {
 	next    int64  // the offset of the first unread change
-	attempt uint32 // the start of the attempt_id at the offset next-1; 0 if unknown
+	attempt uint32 // the first 4 bytes of the attempt_id at offset next-1, to detect a restore; 0 if unknown
 }
 
 // encode returns the cursor in URL-safe base64. A checksum at the end reveals accidental damage.

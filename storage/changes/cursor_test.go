@@ -39,7 +39,7 @@ func TestCursorDecoding(t *testing.T) {
 	}
 }
 
-// R27: the input gets a correct checksum, as from a hostile client.
+// R27: the test adds a correct checksum to each fuzzed cursor, because a hostile client could compute one too.
 func FuzzDecodeCursor(f *testing.F) {
 	for _, c := range []*cursor{sampleCursor(255, 1, 1), sampleCursor(3, 4, math.MaxInt64)} {
 		b, err := base64.RawURLEncoding.DecodeString(c.encode())

@@ -13,7 +13,7 @@ import (
 // backupFunc takes a backup, and returns a function that restores the backup.
 type backupFunc func(*testing.T) (restore func())
 
-// copyTables is a backupFunc that needs no other program.
+// copyTables backs up the database into temporary tables, so that a test can imitate a restore without pg_dump.
 func (db database) copyTables(t *testing.T) (restore func()) {
 	t.Helper()
 	storagetest.NeedsPostgreSQL(t, "it copies tables without naming their columns, and CockroachDB's tables have a computed column")
@@ -37,7 +37,8 @@ func (db database) changeBob(t *testing.T, n int) int64 {
 	return storagetest.Number(t, db.conn, "SELECT max(log_offset) FROM changes")
 }
 
-// checkRestores restores a backup that lacks two changes and a sweep, and checks the cursors of four readers.
+// checkRestores restores an old backup, which loses two changes. Consumers whose cursors are past the lost changes
+// must get a CursorRewoundError. The other consumers must be able to continue.
 func checkRestores(t *testing.T, db database, backup backupFunc) {
 	t.Helper()
 	db.changeBob(t, 1)
@@ -49,7 +50,8 @@ func checkRestores(t *testing.T, db database, backup backupFunc) {
 	affected := map[string]Page{"read the lost changes": db.page(t, from(Oldest)), "started after the lost changes": db.page(t, from(Now))}
 	restore()
 
-	for offset := int64(1); offset <= 4; offset = db.changeBob(t, 1) { // new writes reach the lost offsets, and pass them
+	// New writes reuse the log offsets of the lost changes. Check the cursors before, during and after that reuse.
+	for offset := int64(1); offset <= 4; offset = db.changeBob(t, 1) {
 		for name, page := range unaffected {
 			require.Equal(t, sequence(2, offset), offsets(db.page(t, after(page)).Changes)["cat"], name)
 		}

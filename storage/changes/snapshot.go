@@ -15,12 +15,13 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// maxWriteTime bounds the time from a change's changed_at, the start of its transaction, to its acknowledgement.
+// maxWriteTime is the longest time from the start of a write's transaction (the column changed_at) to the write's
+// acknowledgement.
 const maxWriteTime = 10 * time.Second
 
 var errMissingRows = errors.New("rows are missing: a restore is running, or rows were deleted by hand")
 
-// snapshot reads one page in one transaction, and advances the cursor past that page.
+// snapshot is the read-only transaction that reads one page of the change log and advances the consumer's cursor.
 type snapshot struct {
 	tx          *sqldb.Tx
 	cursor      *cursor
@@ -32,7 +33,8 @@ type snapshot struct {
 type slotLog struct {
 	Start, Head int64
 	SweptAt     pgtype.Timestamptz // the changed_at of the newest deleted change
-	// Attempt and ChangedAt describe the change before the cursor's position, if the log holds that change.
+	// Attempt and ChangedAt are the attempt_id and changed_at of the log entry just before the consumer's next
+	// offset. They are NULL if the log does not hold that entry.
 	Attempt   pgtype.UUID
 	ChangedAt pgtype.Timestamptz
 }
@@ -44,7 +46,8 @@ func missingRows(table string) error {
 	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: fmt.Errorf("table %s: %w", table, errMissingRows)}
 }
 
-// open reads the database's origin, the snapshot's time and the state of the logs, in one round trip.
+// open reads, in one round trip, the value that identifies this database, the snapshot's time, and the range of
+// offsets in each slot's change log.
 func (s *snapshot) open(ctx context.Context) error {
 	var found int
 	s.tx.Queue("changes_read_origin").Query(sqldb.ScanInto(&found, &s.origin, &s.now))
@@ -58,7 +61,8 @@ func (s *snapshot) open(ctx context.Context) error {
 	return nil
 }
 
-// readLogs reads s.logs for the cursor's current positions.
+// readLogs fills s.logs. For each slot it reads the change log's range of offsets, and the entry just before the
+// cursor.
 func (s *snapshot) readLogs(ctx context.Context) error {
 	c := s.cursor
 	slots := storage.AllSlots()[c.first:][:len(c.positions)]
@@ -81,8 +85,9 @@ func (s *snapshot) readLogs(ctx context.Context) error {
 	return nil
 }
 
-// check returns an error unless every slot's log continues at the cursor. It adds the attempt ids that
-// the cursor lacks. If a cursor is both rewound and expired, check reports the restore.
+// check verifies that the consumer can continue from its cursor. It returns CursorRewoundError if a restore has lost
+// a change before the cursor. Otherwise it returns CursorExpiredError if retention has deleted an unread change. It
+// also fills in the cursor's missing attempt ids, by which later calls detect a restore.
 func (s *snapshot) check() (err error) {
 	for i, log := range s.logs {
 		p := &s.cursor.positions[i]
@@ -100,7 +105,8 @@ func (s *snapshot) check() (err error) {
 	return err
 }
 
-// margin returns how long after its changed_at a change can be acknowledged, by any database node's clock.
+// margin returns the longest time from the start of a write's transaction to its acknowledgement, plus the maximum
+// clock skew between database nodes.
 func (s *snapshot) margin() time.Duration { return maxWriteTime + s.tx.DB.ClockOffset }
 
 // completeFrom returns the time from which the logs hold every acknowledged change. It returns the zero
@@ -114,7 +120,8 @@ func (s *snapshot) completeFrom() (from time.Time) {
 	return from
 }
 
-// seek moves a new cursor to the request's start.
+// seek positions a new consumer's cursor as req.Start says: at the oldest change, at the end of the log, or at a
+// time.
 func (s *snapshot) seek(ctx context.Context, req Request) error {
 	offsets := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Start })
 	heads := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Head })
@@ -138,11 +145,11 @@ func (s *snapshot) seek(ctx context.Context, req Request) error {
 	return s.readLogs(ctx)
 }
 
-// bisect raises each slot's offset in low to skip the changes that began before cutoff. It searches all
-// slots together, up to their offsets in high.
+// bisect does a binary search in each slot's change log, between the offsets in low and high. It raises the offsets
+// in low to skip changes whose transactions began before cutoff.
 //
-// changed_at is only roughly ordered, but offsets are in commit order. If a change began before cutoff, then
-// that change and all lower offsets committed before cutoff plus the margin. bisect skips only such offsets.
+// The log is sorted by commit time, not by start time, so bisect may also skip a change that began after cutoff. But
+// every skipped change committed before cutoff plus s.margin(), so the caller subtracts that margin from cutoff.
 func (s *snapshot) bisect(ctx context.Context, low, high []int64, cutoff time.Time) error {
 	positions := s.cursor.positions
 	for {

@@ -80,15 +80,16 @@ func (k hashKey) hash(user storage.UserID) string {
 // id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
-// Request stores a request to undo all reactions of a user, whatever their time. Repeating it is safe. It passes a
-// receipt to log before the commit, so an operator can repeat every erasure from the application log after a restore.
+// Request stores a request to undo all reactions of a user. Calling it again is safe. It calls log with a Receipt
+// before it commits. So the application log lists every stored erasure, and an operator can repeat the erasures
+// after restoring an older backup.
 func Request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (Receipt, error) {
 	receipt, _, err := request(ctx, db, user, 0, log)
 	return receipt, err
 }
 
-// request stores an erasure that the Job leaves alone for the given delay. An incomplete erasure of the same
-// user keeps its earlier due time, so that a user cannot postpone an operator's erasure.
+// request stores an erasure that the background Job starts after delay. If the user already has an incomplete
+// erasure, the earlier start time applies, so that a user cannot postpone an erasure that an operator requested.
 func request(
 	ctx context.Context, db *sqldb.DB, user storage.UserID, delay time.Duration, log func(Receipt),
 ) (Receipt, record, error) {
@@ -107,7 +108,7 @@ func request(
 	return receipt, stored[0], nil
 }
 
-// Restart runs a user's stored erasure again, for the reactions from before its cutoff.
+// Restart makes the background Job repeat a user's erasure, for the reactions dated before the original request.
 func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
 	key, _, err := readKey(ctx, db)
 	if err != nil {
@@ -116,15 +117,16 @@ func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
 	return requestAgain(ctx, db, Receipt{hash: key.hash(user)}, user)
 }
 
-// requestAgain stores a request to undo a user's reactions from before the cutoff. An empty user means that the database
-// holds no data of that user. The erasure is then complete, and only keeps imports from bringing the reactions back.
+// requestAgain stores a request to undo a user's reactions from before receipt.Cutoff. user is "" if the database
+// holds no data of the receipt's user. The erasure is then stored as complete. Its row is still needed, because it
+// keeps imports from bringing the erased reactions back.
 func requestAgain(ctx context.Context, db *sqldb.DB, receipt Receipt, user storage.UserID) error {
 	_, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, false, receipt.Cutoff, 0.0)
 	return err
 }
 
-// Progress returns how many of the given erasures are incomplete. If none is, last is the result of the
-// erasure whose user id stays longest.
+// Progress returns how many of the given erasures are incomplete. If all are complete, last is the Result with the
+// latest RetainedUntil, which tells when the database will hold none of the users' ids.
 func Progress(ctx context.Context, db *sqldb.DB, receipts []Receipt) (incomplete int, last Result, err error) {
 	records, err := readRecords(ctx, db, "erasure_read", sqldb.Column(receipts, func(r Receipt) string { return r.hash }))
 	if err != nil {

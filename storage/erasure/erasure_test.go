@@ -228,7 +228,8 @@ func TestEraseSaysHowLongIDStays(t *testing.T) {
 func TestRepeatFindsUserInEachTable(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	// A client can get such text logged, for example as its Origin.
+	// A client could get a forged erasure receipt into the application log, for example through the HTTP Origin
+	// header.
 	forged := "\n" + receiptPrefix + " " + Receipt{"00000000", strings.Repeat("0", 32), time.Now()}.String()
 	var log strings.Builder
 	for _, table := range []string{"reactions", "changes", "idempotency", "none"} {
@@ -275,7 +276,7 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	require.False(t, restarted.UndoAll, "the restarted erasure must keep the reactions after its cutoff")
 }
 
-// R55: the job undoes the reactions of a large erasure at its normal pace.
+// R55: measures how much clients' writes slow down while the background job erases a user with many reactions.
 func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	db := newDatabase(b)
 	db.like(person, storagetest.Size(100_000, 1_000_000))
@@ -284,7 +285,8 @@ func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	require.Equal(b, 1, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"), "the erasure ended before the measurement")
 }
 
-// Repeat finds no data of a user, and the user requests a new erasure at the same time.
+// Repeat marks a logged erasure as complete if it finds no data of the user. If the user requests a new erasure at
+// the same time, that new erasure must stay incomplete.
 func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)

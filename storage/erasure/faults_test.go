@@ -25,7 +25,9 @@ func TestErasureUnderLoadContinuesAfterKill(t *testing.T) {
 	receipt := db.request(person)
 	require.Equal(t, []string{"changes", "erasures", "idempotency", "reactions"}, db.tablesWithID())
 
-	// The kill needs an open transaction, which would slow down a long run. So a large erasure first gets close.
+	// To kill the job half-way, the test blocks it with a row lock. Holding that lock's transaction open throughout
+	// a large erasure would slow the database down. So approach first runs the job without the lock, until the query
+	// in reached shows that the job is almost half-way.
 	approach := func(reached string) {
 		if n > 2000 {
 			defer storagetest.StartJob(t, db.url).Kill()

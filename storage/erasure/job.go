@@ -76,7 +76,8 @@ func (j *Job) pass(ctx context.Context) error {
 	return failed
 }
 
-// listPending returns the oldest incomplete erasures, or none while the job is inactive. It updates the metric.
+// listPending returns the oldest incomplete erasures, or none while the job is inactive. It updates the gauge for
+// the age of the oldest erasure.
 func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 	if j.active() {
 		pending, err = readRecords(ctx, j.eraser.Store.DB, "erasure_list_pending")
@@ -99,8 +100,9 @@ func Pending(ctx context.Context, db *sqldb.DB) (int, time.Duration, error) {
 	return len(pending), max(0, db.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
-// finish carries out one erasure. Another node may complete the erasure first, and the user may then react
-// again. So finish reads the erasure's row after each listing, and returns errOutdated if the row has changed.
+// finish carries out one erasure. Another node may complete the erasure first, and the user may then make new
+// reactions, which must stay. So finish rereads the erasure's row before it undoes each chunk of reactions, and
+// returns errOutdated if the row has changed.
 func (j *Job) finish(ctx context.Context, r record, identity string) error {
 	began := time.Now()
 	err := j.eraser.undo(ctx, r, func() error {

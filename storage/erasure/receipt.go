@@ -33,8 +33,9 @@ func (r Receipt) String() string {
 }
 
 // ReadReceipts searches an application log of any format for receipts, the records of user erasures. It returns each
-// user's latest receipt, and the line numbers of damaged receipts. A client can get any text logged, but does not know
-// the fingerprint of this database's key. So ReadReceipts ignores all text that lacks the fingerprint.
+// user's latest receipt, and the line numbers of damaged receipts. An attacker could get a forged receipt logged,
+// for example in a request header. So ReadReceipts accepts only receipts with the fingerprint of this database's
+// secret key, which clients do not know.
 func ReadReceipts(ctx context.Context, db *sqldb.DB, log io.Reader) (receipts []Receipt, damaged []int, err error) {
 	key, now, err := readKey(ctx, db)
 	if err != nil {

@@ -24,11 +24,12 @@ type Eraser struct {
 	Retention time.Duration
 }
 
-// Erase calls [Request], and undoes all the user's reactions before it returns. So a write that starts
-// afterwards finds no old reaction, and stays. After storage.ErrOutcomeUnknown, a [Job] may finish the erasure.
+// Erase stores an erasure request, and undoes all the user's reactions before it returns. The erasure therefore does
+// not affect reactions that the user makes afterwards. If Erase returns storage.ErrOutcomeUnknown, the background
+// [Job] may still finish the erasure.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	// The Job must not start a new erasure while this call can still succeed. The Job could otherwise
-	// undo a reaction after this call has replied.
+	// Keep the background Job from working on this erasure until ctx's deadline. A concurrent Job could still be
+	// running after Erase has returned, and undo a reaction that the user has made since.
 	var delay time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
 		delay = time.Until(deadline)
@@ -64,7 +65,7 @@ func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error 
 	return err
 }
 
-// Undo sets one user's reactions to NONE, newest first. It stores no erasure.
+// Undo sets one user's reactions to NONE, newest first. Unlike [Eraser], it does not record the user as erased.
 type Undo struct {
 	// Store must be running.
 	Store *sqlstore.Store
@@ -75,14 +76,15 @@ type Undo struct {
 // Undone is the result of an [Undo].
 type Undone struct {
 	Removed int `json:"removed"`
-	Left    int `json:"left"` // the user's reactions afterwards, including those made meanwhile; unknown after an error
+	Left    int `json:"left"` // how many reactions the user still has, including new ones; invalid after an error
 }
 
 // PrepareFunc receives a chunk of a user's reactions, and returns the reactions to undo.
 type PrepareFunc func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)
 
-// Run lists the user's reactions in chunks, and passes each chunk to prepare. It then undoes the reactions that
-// prepare returns, each at its listed version. It stops at the first error. Last, it counts the remaining reactions.
+// Run lists the user's reactions in chunks, and passes each chunk to prepare. It undoes the reactions that prepare
+// returns, unless they have changed since the listing. It stops at the first error. Last, it counts the remaining
+// reactions.
 func (u Undo) Run(ctx context.Context, prepare PrepareFunc) (sum Undone, err error) {
 	if sum.Removed, err = u.remove(ctx, time.Time{}, prepare); err != nil {
 		return sum, err
@@ -124,8 +126,9 @@ func (u Undo) remove(ctx context.Context, before time.Time, prepare PrepareFunc)
 	}
 }
 
-// complete marks an erasure as complete, and returns its updated row. identity is the database's identity
-// before the first undo. If the identity has changed, the undos may be lost, so complete fails.
+// complete marks an erasure as complete, and returns its updated row. It fails if the database was restarted or
+// restored during the erasure, because removed reactions may then be back. To detect that, it needs identity, the
+// value of Store.Identity from before the erasure.
 func (e Eraser) complete(ctx context.Context, r record, identity string) (record, error) {
 	var updated []record
 	err := e.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {

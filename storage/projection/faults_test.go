@@ -15,7 +15,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// likeAndRead likes a video and reads its counts for a while. It returns the first violation of an as-of.
+// likeAndRead repeatedly likes a video and reads its counts. It returns a violation as soon as a count is wrong, for
+// example if the count lacks a like that was acknowledged before the count's as-of time.
 func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Violation {
 	t.Helper()
 	video, ledger := storage.VideoID(fmt.Sprint("rising-", time.Now().UnixNano())), check.NewLikeTracker()
@@ -70,7 +71,8 @@ func TestTwoProjectorsAndModeSwitchesLeaveNoDrift(t *testing.T) {
 	})
 }
 
-// The statements that hold up a projector in the first and in the second round trip of its transaction.
+// A test holds these locks to pause the projector, the background counting job, inside its transaction. blockRead
+// blocks the job's read of the change log, and blockWrite blocks the update of its log position.
 const (
 	blockRead  = "LOCK changes"
 	blockWrite = "SELECT FROM cursors FOR UPDATE"

@@ -40,7 +40,7 @@ type backlog struct {
 	Cursor int64
 	AsOf   time.Time // the slot's counts are complete up to this time
 	Head   int64
-	// HeadAsOf is the as-of time that the slot's counts get once all changes up to the head are counted.
+	// HeadAsOf is the value that AsOf gets once the slot's change log is counted up to the offset Head.
 	HeadAsOf time.Time
 }
 

@@ -26,7 +26,7 @@ func newProjector(store *sqlstore.Store) *Projector {
 	return New(store.DB, storage.AllSlots, zap.NewNop(), nil)
 }
 
-// database counts asynchronously, and has no projector yet.
+// database is a test database with asynchronous counting. Its counts change only when the test runs a Projector.
 type database struct {
 	url   string
 	store *sqlstore.Store
@@ -131,7 +131,8 @@ func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
 	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
-// repeatStep applies one like twice, as two projectors would, and returns the drift.
+// repeatStep imitates a slow projector: it finds an uncounted like, lets between count that like, and then tries to
+// count the like again. It returns the number of wrong counter shards.
 func repeatStep(t *testing.T, between func(database)) int64 {
 	t.Helper()
 	db := newDatabase(t)
@@ -150,12 +151,14 @@ func TestLateProjectorChangesNothing(t *testing.T) {
 	require.Zero(t, repeatStep(t, func(db database) { db.setMode(t, Sync) }))
 }
 
-// R32: the projector updates each cursor several times a second, and each count read would visit the dead index entries.
+// R32: an update of the table cursors must be a HOT update. Asynchronous counting updates each row several times a
+// second, so dead index entries would otherwise pile up and slow down every read of counts.
 func TestCursorUpdateWritesNoIndexEntry(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's statistics")
 	conn := storagetest.Conn(t, storagetest.URL(t))
-	storagetest.Exec(t, conn, "BEGIN; UPDATE cursors SET as_of = now() WHERE name = 'counts' AND slot = 255") // the last page has room
+	// A HOT update needs free space in the row's heap page. Slot 255 is in the table's last page, which is not full.
+	storagetest.Exec(t, conn, "BEGIN; UPDATE cursors SET as_of = now() WHERE name = 'counts' AND slot = 255")
 	require.EqualValues(t, 1, storagetest.Number(t, conn, "SELECT pg_stat_get_xact_tuples_hot_updated('cursors'::REGCLASS)"))
 }
 
@@ -191,8 +194,8 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 	}
 }
 
-// likeDuringRound commits a like after a projector has read the heads of all slots, and before it
-// updates the counts. It returns the violations of the counts' as-of.
+// likeDuringRound commits a like after the projector has looked for new changes, and before it updates the counts.
+// The counts thus lack the like. It returns a violation if their as-of time claims that they include the like.
 func likeDuringRound(t *testing.T) []check.Violation {
 	t.Helper()
 	db, ledger := newDatabase(t), check.NewLikeTracker()

@@ -99,14 +99,14 @@ func (p *Projector) Run(ctx context.Context) {
 	}
 }
 
-// awaitAsyncSlot returns when a slot counts asynchronously, when a poll fails, or when ctx ends. It polls rarely, and
-// in a snapshot, which on CockroachDB stays in this region. After a switch, counts lag until a poll sees the switch.
-// Their as-of shows that lag.
+// awaitAsyncSlot polls the database until a slot uses asynchronous counting, a poll fails, or ctx ends. To keep the
+// cost low, it polls rarely, and on CockroachDB reads this region's replicas. So after an operator turns on
+// asynchronous counting, counts are stale until a poll notices. Clients can tell that from the counts' as-of time.
 func (p *Projector) awaitAsyncSlot(ctx context.Context) {
 	for ctx.Err() == nil {
 		async, err := sqldb.Collect(ctx, p.store.Snapshot, pgx.RowToStructByPos[backlog], "projection_read_backlogs", storage.AllSlots(), 0)
 		if err != nil || len(async) > 0 {
-			return // the next round reports a lasting error
+			return // if the error persists, Run's next query gets it too, and logs it
 		}
 		storage.Sleep(ctx, p.store.MaxAge()/2)
 	}
@@ -117,7 +117,9 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	slots := p.slots()
 	backlogs, err := readBacklogs(ctx, p.store, slots)
 	if err != nil {
-		p.oldestAsOf.Store(nil) // the nodes that take over this node's slots report their lag
+		// The lag of the counts is unknown now, so this node stops reporting it. The nodes that take over its slots
+		// report the lag instead.
+		p.oldestAsOf.Store(nil)
 		return 0, sqldb.ReportedIfDown(err)
 	}
 
@@ -126,7 +128,8 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	for _, b := range backlogs {
 		switch {
 		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2:
-			// Rewriting an idle slot's timestamp at every poll would bloat the table.
+			// Skip a slot that has no new changes and a recent as-of time. Updating that time at every poll would
+			// bloat the table cursors.
 		case slices.Contains(slots, b.Slot):
 			own = append(own, b)
 		default:

@@ -22,7 +22,9 @@ func TestKilledWalkIsContinuedByTwoReconcilers(t *testing.T) {
 	db, videos := newDatabase(t), storagetest.Size(2*scanPage, 1000)
 	db.addRows(t, videos, 1)
 	stop := storagetest.Load(t, db.store, 8, 10*time.Millisecond, storagetest.RandomSets(videos, 10))
-	storagetest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())") // not in the first page
+	// Kill the job while it repairs video-5. That video is not in the scan's first page, so the job has already
+	// stored a position to resume from.
+	storagetest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())")
 	require.Positive(t, storagetest.Number(t, db.conn, "SELECT length(last_key) FROM cursors WHERE name = 'reconcile'"))
 	second := storagetest.StartJob(t, db.url)
 	require.NoError(t, newJob(db.store, 300).checkAll(t.Context()))
@@ -55,7 +57,8 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 	wait.Until(t, "the metric has all mismatches", func() bool { return testutil.ToFloat64(job.mismatches) >= 1+storage.Slots })
 }
 
-// rebuildLarge rebuilds a large video from zero under writes, and returns the drift.
+// rebuildLarge restores a large video's missing counts from its reactions while clients write. It returns the number
+// of wrong counter shards afterwards.
 func rebuildLarge(t *testing.T, db database) int64 {
 	t.Helper()
 	rows, users := storagetest.Size(maxSnapshotRows, 1_000_000), 5000
@@ -76,7 +79,8 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	}
 	report, err := db.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
-	longest = max(longest, time.Since(last)) // the snapshots that follow the log
+	// Measure does not call pace for its last snapshots, which read the change log. Add their duration here.
+	longest = max(longest, time.Since(last))
 	require.NoError(t, db.repair(t.Context(), report))
 	took := time.Since(began)
 	db.pace = nil

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// rowsPerCheck charges large videos more against the limit on videos recounted per second: every
-	// rowsPerCheck rows that a recount reads count as one more video.
+	// rowsPerCheck makes the rate limit, in videos per second, account for a video's size. A recount takes one token
+	// from the limiter, plus one token for every rowsPerCheck rows that it reads.
 	rowsPerCheck = 2500
 	// roundInterval is the pause between two background passes that look for wrong counts.
 	roundInterval = 30 * time.Second

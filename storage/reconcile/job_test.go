@@ -24,7 +24,8 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 	}
 }
 
-// addIdleVideos adds right counts that come first in the scan of all videos, and keep it busy.
+// addIdleVideos adds videos with correct counts and ids that sort first. They delay the background recount of all
+// videos, which runs in id order, from reaching the test's other videos.
 func (db database) addIdleVideos(tb testing.TB) {
 	tb.Helper()
 	storagetest.Exec(tb, db.conn, "INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) SELECT 'idle-' || v, 0, 0, 0, 1, now() FROM generate_series(1, 20000) AS v")

@@ -254,7 +254,8 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 			slots = append(slots, int64(r.Slot))
 			from = append(from, r.From)
 			to = append(to, r.To)
-			missing += max(r.To-r.From, r.From-r.To) // a log that has shrunk lacks changes too
+			// From exceeds To if the log has lost its newest entries. These entries also count as missing.
+			missing += max(r.To-r.From, r.From-r.To)
 		}
 	}
 	if missing == 0 {

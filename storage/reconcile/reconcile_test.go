@@ -70,7 +70,8 @@ func (db database) addRows(tb testing.TB, videos, perVideo int) {
 	storagetest.AwaitSnapshot(tb, db.Store)
 }
 
-// damages change a video that has 3 likes and 1 dislike in the counter slot 201.
+// damages returns SQL statements that each make a video's counts wrong, with the cause that the repair should
+// report. The statements expect a video with 3 likes and 1 dislike in its counter shard 201.
 func damages() map[string]struct{ sql, cause string } {
 	const shard, row = " WHERE video_id = $1 AND counter_slot = 201", " WHERE video_id = $1 AND user_id = 'old-1'"
 	return map[string]struct{ sql, cause string }{
@@ -94,7 +95,9 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 	inBothModes(t, func(t *testing.T, db database) {
 		videos := slices.Sorted(maps.Keys(damages()))
 		var users atomic.Int64
-		stop := storagetest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
+		// Each write is a new user's like. Removing a like would fail while the test has deleted the like's counter
+		// shard.
+		stop := storagetest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set {
 			for {
 				user := int(users.Add(1))
 				if set := storagetest.Set(videos[user%len(videos)], fmt.Sprint(user), storage.Like); set.Slot < 200 {
@@ -142,7 +145,8 @@ func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 	})
 }
 
-// repairTwice applies one measurement twice, as two reconcilers would, and returns the drift.
+// repairTwice repairs a wrong count twice from the same recount, as two concurrent nodes would. It returns the
+// number of wrong counter shards afterwards.
 func repairTwice(t *testing.T) int64 {
 	t.Helper()
 	db := newDatabase(t)
@@ -160,7 +164,8 @@ func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) {
 	require.Zero(t, repairTwice(t))
 }
 
-// reconcileAfter damages the source, and returns the error of a repair.
+// reconcileAfter makes a video's count wrong, runs the SQL in damage, and returns the error of reconciling the
+// video.
 func reconcileAfter(t *testing.T, damage string) error {
 	t.Helper()
 	db := newDatabase(t)
@@ -186,7 +191,8 @@ func TestIncompleteSourceIsRefused(t *testing.T) {
 		"UPDATE cursors SET as_of = now(); TRUNCATE slots",
 	} {
 		if damage == duringRestore && storagetest.OnCockroachDB() {
-			continue // every table has a primary key there
+			// CockroachDB does not allow a table without a primary key.
+			continue
 		}
 		require.ErrorIs(t, reconcileAfter(t, damage), ErrIncomplete, damage)
 	}
@@ -213,15 +219,17 @@ func TestRepairUnblocksTheProjection(t *testing.T) {
 	storagetest.Exec(t, db.conn, "DELETE FROM counter_shards")
 	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
 	storagetest.Write(t, db.store, "dog", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
+	// Now the repair must also subtract the dislike. No count may become negative, so the repair cannot finish until
+	// the projector has added that dislike to the count.
+	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'")
 	storagetest.RunJob(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
 	storagetest.AwaitSnapshot(t, db.Store)
 	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
 	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
-// rebuildBetweenLikes rebuilds a large video that gets one new like after each snapshot of the
-// recount, and returns the drift. Some of the likes go to slots that are already counted.
+// rebuildBetweenLikes repairs the counts of a video so large that it is recounted slot by slot. A new like arrives
+// after each step, sometimes in a slot that is already recounted. It returns the number of wrong counter shards.
 func rebuildBetweenLikes(t *testing.T) int64 {
 	t.Helper()
 	db, likes := newDatabase(t), 0

@@ -37,7 +37,7 @@ func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Repor
 
 		refusal, refused := errors.AsType[*pgconn.PgError](err)
 		if refused && attempt > 2 && (refusal.Code == "23514" || refusal.Code == "22P02") { // a shard would become negative, or is missing
-			_ = r.repair(ctx, report.increases()) // the next measurement shows the outcome
+			_ = r.repair(ctx, report.increases()) // if this repair fails, the next recount finds the wrong counts again
 		}
 
 		retryable := refused && refusal.Code != "42501" && attempt < repairAttempts // 42501 is insufficient_privilege

@@ -51,10 +51,12 @@ func TestSecondRoundOfLikesAndUndosReusesTheSpace(t *testing.T) {
 		require.Zero(t, db.count(t))
 		storagetest.Exec(t, db.conn, "VACUUM") // in place of autovacuum
 		storagetest.Exec(t, db.conn, "SELECT txid_current()")
-		storagetest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first one emptied
+		storagetest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first VACUUM emptied
 	}
 	t.Logf("MB before each sweep: %.1f", peaks)
-	require.Less(t, peaks[1], 1.05*peaks[0]+1) // only the full size can exceed this
+	// Allow the tables to grow by 5% plus 1 MB. Only the run with a million users writes enough to exceed that
+	// limit.
+	require.Less(t, peaks[1], 1.05*peaks[0]+1)
 }
 
 func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
@@ -62,7 +64,9 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			db := newDatabase(b, atOnce)
 			storagetest.Disturbance(b, db.writer, storagetest.RandomSets(20, 100_000), func() func() {
-				storagetest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
+				// The sweeper deletes old changes before tombstones. With no changes to delete, it reaches the
+				// tombstones at once.
+				storagetest.Exec(b, db.conn, "TRUNCATE changes")
 				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
 				return interrupt(b, db.url, blockSweep).Kill
 			})
@@ -70,8 +74,8 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 	}
 }
 
-// BenchmarkDeleteCost compares the time of the commit path for some changes with the
-// time of the transactions that delete their rows again.
+// BenchmarkDeleteCost reports, for each table, the time to delete expired rows as a percentage of the time that the
+// writes took to create them.
 func BenchmarkDeleteCost(b *testing.B) {
 	db, shares := newDatabase(b, atOnce), map[string][]float64{}
 	for range 7 {
@@ -107,7 +111,7 @@ func (l *latencies) Observe(seconds float64) {
 	l.all = append(l.all, seconds)
 }
 
-// take returns p50 and p99 in milliseconds, and starts again.
+// take returns the p50 and p99 of the collected durations in milliseconds, and their number. It then discards them.
 func (l *latencies) take() (p50, p99 float64, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

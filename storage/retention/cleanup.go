@@ -112,7 +112,7 @@ func (c VideoCleanup) cleanSlot(ctx context.Context, v deletedVideo, slot storag
 		}
 
 		var removals errgroup.Group
-		pause := pausePerRemoval // also for a chunk of tombstones
+		pause := pausePerRemoval // pause even if the chunk has no reaction to remove, to limit the rate of reads
 		for _, r := range rows {
 			after = r.User
 			if r.Reaction == storage.None {

@@ -41,12 +41,13 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			}
 			const perSlot = cleanupChunk + 8
 			likeInSlots(t, store, perSlot, 1, 2)
-			step(storage.VideoDeleted, 2*perSlot) // within the retention
+			step(storage.VideoDeleted, 2*perSlot) // the video was deleted too recently to lose its reactions
 			job.Retention = 0
 			step(storage.VideoActive, 2*perSlot)
 			step(storage.VideoDisabled, 2*perSlot)
 
-			// The restore commits while a removal waits for the head of slot 2. Only PostgreSQL lists that wait in pg_locks.
+			// Undelete the video while the clean-up waits for the lock of slot 2. That slot's reactions must stay.
+			// The test detects the wait through pg_locks, which only works on PostgreSQL.
 			if !storagetest.OnCockroachDB() {
 				_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
 				require.NoError(t, err)

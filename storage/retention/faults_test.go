@@ -16,7 +16,7 @@ func interruptions() map[string]func(testing.TB, string, string) *process.Proces
 	return map[string]func(testing.TB, string, string) *process.Process{"stopped": storagetest.StopInTransaction, "killed": storagetest.KillInTransaction}
 }
 
-// blockSweep holds up a sweeper after it has locked a head.
+// blockSweep locks all tombstones. A sweeper that deletes them then waits while it holds a slot's write lock.
 const blockSweep = "SELECT FROM reactions WHERE reaction = 0 FOR UPDATE"
 
 // R28

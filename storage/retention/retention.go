@@ -43,10 +43,10 @@ type table struct {
 	name      string
 	relation  string // the table or index whose statistics estimate the number of rows
 	lifetime  time.Duration
-	keep      time.Duration // how long a row stays after the time that it stores
+	keep      time.Duration // a row expires this long after its timestamp
 	batch     int64
 	locksHead bool
-	isLog     bool // offsets order the rows, not times
+	isLog     bool // true for the change log, which is deleted in order of offset instead of time
 }
 
 // bounds is the range of a slot's rows that the sweeper may delete: offsets for the log, and times for
@@ -60,8 +60,8 @@ type bounds struct {
 // oldestRow describes the oldest row of a table in one slot.
 type oldestRow struct {
 	Slot    storage.Slot
-	Overdue float64 // in seconds; negative while the row must stay
-	Head    int64   // the slot's committed head; only for the log
+	Overdue float64 // seconds since the row expired; negative if it has not expired yet
+	Head    int64   // the next offset of the slot's change log; unused for other tables
 }
 
 // minPause separates batches of deletions, so that small batches do not constantly block a slot's
@@ -254,9 +254,9 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 
 // deleteBatch deletes a slot's oldest expired rows.
 //
-// In the log, deleteBatch stops at head, which must come from an earlier snapshot. On CockroachDB, a read
-// beyond head would wait for running writes. If the slot becomes asynchronous during the batch, the
-// projector needs no change before head.
+// In the change log, it deletes only offsets below head, the log's end as read in an earlier snapshot. That limit
+// has two reasons. On CockroachDB, reading further would wait for uncommitted writes. And if the slot switches to
+// asynchronous counting meanwhile, newer changes may still be uncounted and must stay.
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, head int64) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
 
@@ -292,8 +292,8 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, h
 	return n, nil
 }
 
-// readBounds returns the range that the sweeper may delete in each slot. It omits a slot that lacks the
-// projector's cursor, as during a restore.
+// readBounds returns the range of rows that the sweeper may delete in each slot. Uncounted changes must stay, so it
+// omits a slot if the row that says how far the slot's log is counted is missing, as during a restore.
 func (t table) readBounds(ctx context.Context, tx *sqldb.Tx, slots []storage.Slot) (all []bounds, err error) {
 	tx.Queue("retention_read_bounds", slots, "sweep_"+t.name, t.keep.Seconds()).Query(sqldb.AppendTo(&all, pgx.RowToStructByPos[bounds]))
 	err = tx.Flush(ctx)

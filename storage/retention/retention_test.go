@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	// atOnce is a lifetime after which every row is overdue.
+	// atOnce is a retention period so short that every row expires immediately.
 	atOnce = time.Microsecond
 	// defaultRate is the default of --sweep-rate.
 	defaultRate = 50_000
@@ -80,7 +80,7 @@ func (db database) likeAndUndo(ctx context.Context, user string) error {
 	return err
 }
 
-// count returns the rows of changes, reactions and idempotency.
+// count returns the number of rows in each of the tables changes, reactions and idempotency.
 func (db database) count(tb testing.TB) (rows [3]int64) {
 	tb.Helper()
 	for i, table := range []string{"changes", "reactions", "idempotency"} {
@@ -102,10 +102,14 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 		young = fmt.Sprint(i)
 	}
 	require.NoError(t, db.likeAndUndo(t.Context(), young))
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4") // after a young change, so it must stay
+	// This change is old enough to expire, but must stay: deletion stops at the unexpired change before it in the
+	// log.
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4")
 	storagetest.Exec(t, db.conn, "ANALYZE changes; ANALYZE reactions; ANALYZE idempotency")
 	for i := range db.tables {
-		db.tables[i].batch = 1 // full batches, which end between rows with equal times
+		// With one row per batch, a batch ends between rows with equal timestamps. The next batch must not skip such
+		// a row.
+		db.tables[i].batch = 1
 	}
 
 	db.sweep(t)
@@ -121,8 +125,9 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	require.Zero(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
 }
 
-// sweepBacklog sweeps an undo that is not projected yet, and returns the error of the projection. During the
-// sweep, the projector's cursor is too high by ahead.
+// sweepBacklog runs the sweeper while the change log holds an uncounted entry. It then counts that entry, and
+// returns an error if the sweeper has deleted it. To provoke that error, set ahead: the sweeper then takes that many
+// uncounted entries for counted.
 func sweepBacklog(t *testing.T, ahead int) error {
 	t.Helper()
 	db := newDatabase(t, atOnce)
@@ -153,7 +158,7 @@ func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) 
 	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	var swept errgroup.Group
 	swept.Go(func() error { _, err := db.pass(t.Context()); return err })
-	storagetest.UntilBlocking(t, db.conn) // the sweeper has read its bounds, and waits for the head
+	storagetest.UntilBlocking(t, db.conn) // the sweeper has chosen the range to delete, and waits for the slot's lock
 	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = now() - INTERVAL '1 hour' WHERE name = 'counts'; COMMIT")
 	require.NoError(t, swept.Wait())
 	require.EqualValues(t, 1, db.count(t)[1])

@@ -14,7 +14,8 @@ import (
 const (
 	// shardsPerPage is the most counter shards that one transaction reads or deletes.
 	shardsPerPage = 1000
-	// maxIdlePages limits the cost of the scan. A pass stops after this many pages without a deletion.
+	// maxIdlePages limits the cost of searching for empty counter shards. After reading this many pages of shards
+	// with nothing to delete, the sweeper stops until its next run.
 	maxIdlePages = 10
 )
 
@@ -22,8 +23,8 @@ const (
 // of the table in key order, and continues from a stored position. An index of the empty shards would make
 // every update of a count more expensive.
 //
-// The deletion needs neither a slot's head nor the projector's cursor, because a missing shard counts as
-// zero. The next write, projection or repair that adds to the shard creates the shard again.
+// The deletion need not coordinate with writes or asynchronous counting, because a missing shard counts as zero. The
+// next transaction that adds to the shard creates the shard again.
 func (s *Sweeper) sweepShards(ctx context.Context) error {
 	began := time.Now()
 

@@ -22,8 +22,8 @@ func (db database) shardsAfterSweep(t *testing.T) int {
 	return int(storagetest.Number(t, db.conn, countShards))
 }
 
-// withExpiredShard returns a database with one counter shard, which has expired. Ann's tombstone has not
-// expired, and refers to that shard.
+// withExpiredShard returns a database whose only counter shard has been zero long enough to be deleted. The row of
+// the user ann's undone reaction still refers to that shard, and is too recent to be deleted.
 func withExpiredShard(t *testing.T) database {
 	t.Helper()
 	db := newDatabase(t, time.Hour)
@@ -85,7 +85,8 @@ func TestShardIsRecreatedByRepair(t *testing.T) {
 	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
-// R28: a sweeper that waited for the write would fail with a lock timeout.
+// R28: the sweeper must skip a locked counter shard. If it waited for the lock, the test would fail with a lock
+// timeout.
 func TestShardIsSkippedWhileWriteLocksIt(t *testing.T) {
 	t.Parallel()
 	db := withExpiredShard(t)
@@ -93,8 +94,9 @@ func TestShardIsSkippedWhileWriteLocksIt(t *testing.T) {
 	require.Equal(t, 1, db.shardsAfterSweep(t))
 }
 
-// driftAfterLateDeletion sends the deletion of a shard that a like has changed since the scan. It first
-// removes a condition from the statement. It returns the number of wrong shards.
+// driftAfterLateDeletion imitates a race: the sweeper finds an empty counter shard, a like increments the shard, and
+// then the sweeper's DELETE runs. It returns the number of wrong shards. The text in condition is cut from the
+// DELETE, so that a test can prove that the condition is needed.
 func driftAfterLateDeletion(t *testing.T, condition string) int64 {
 	t.Helper()
 	db := withExpiredShard(t)

@@ -11,7 +11,7 @@ import (
 
 // column describes a field that an import reads from each line.
 type column struct {
-	names    []string // the field's name, then the names that sites' tables often use
+	names    []string // accepted column names: the field's own name, then common aliases
 	optional bool
 	absent   string // the field's value in a file without this column
 }
@@ -26,8 +26,8 @@ func reactionColumns() []column {
 	}
 }
 
-// indexOfName returns the position in the header of the first name that the header has, or -1.
-// Unless the header has the exact name, userId and "User ID" equal user_id.
+// indexOfName tries the names in order, and returns the index of the first match in header, or -1. It prefers an
+// exact match, but also accepts other spellings, such as userId or "User ID" for user_id.
 func indexOfName(header []string, names ...string) int {
 	plain := strings.NewReplacer("_", "", " ", "").Replace
 	for _, name := range names {
@@ -93,7 +93,8 @@ func (f Format) locate(first []string, columns []column) ([]int, error) {
 	return positions, nil
 }
 
-// checkNoDislikes refuses a file of totals whose dislikes may have another name. The import would store 0 dislikes.
+// checkNoDislikes is for a file of counts in which no dislikes column was found. It fails if a column's name
+// suggests dislikes, because the import would otherwise ignore that column and store 0 dislikes.
 func (f Format) checkNoDislikes(first []string) error {
 	i := slices.IndexFunc(first, regexp.MustCompile(`(?i)dislike|down($|[^l])`).MatchString)
 	if _, confirmed := f.Columns["dislikes"]; confirmed || i < 0 {
@@ -122,7 +123,8 @@ func (f Format) checkOnlyLikes(first []string, positions []int) error {
 	return nil
 }
 
-// isHeader reports whether the first line holds names. It fails if a wrong guess could lose or invent a reaction.
+// isHeader reports whether the file's first line holds column names. It fails if that is unclear, because a wrong
+// guess would skip a reaction, or import the header as a reaction.
 func (f Format) isHeader(first []string, columns []column) (bool, error) {
 	if f.FirstLine != "" {
 		return f.FirstLine == "header", nil

@@ -40,12 +40,12 @@ func ExportCounts(ctx context.Context, db *sqldb.DB, file io.Writer, format stri
 	return cmp.Or(err, w.out.Flush())
 }
 
-// listCounts returns the counts of the videos that follow a video. Only the last page is empty.
+// listCounts returns the next page of videos' counts, for ids greater than after. An empty page means the end.
 func listCounts(ctx context.Context, db *sqldb.DB, after storage.VideoID) ([]videoCounts, error) {
 	page, err := sqldb.Collect(ctx, db.Snapshot, pgx.RowToStructByPos[videoCounts], "transfer_list_counts", after)
 
-	// The statement's limit may cut off shards of the last video, so the next page reads that video again.
-	// The first video is always complete: a video has at most 256 shards.
+	// The query's LIMIT counts shard rows, so the last video's sum may be incomplete. Drop that video; the next page
+	// reads it again. A page's only video is complete, because a video's 256 shards at most fit within the LIMIT.
 	if len(page) > 1 {
 		page = page[:len(page)-1]
 	}

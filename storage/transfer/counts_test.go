@@ -29,7 +29,7 @@ func queryLines(t *testing.T, conn *pgx.Conn, sql string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// requireViewAndExport checks that the view and the export both have the wanted CSV lines.
+// requireViewAndExport checks that the SQL view video_counts and ExportCounts both return the CSV lines in want.
 func requireViewAndExport(t *testing.T, store *sqlstore.Store, conn *pgx.Conn, want string) {
 	t.Helper()
 	require.Equal(t, want, queryLines(t, conn, "SELECT concat_ws(',', video_id, likes::TEXT, dislikes::TEXT) FROM video_counts ORDER BY video_id"))
@@ -64,7 +64,8 @@ func TestCountsViewEqualsExportAndRows(t *testing.T) {
 const loadShards = `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 	SELECT n::TEXT, 100 * s, n, 1, 1, now() FROM generate_series(1, $1::INT8) AS v (n), generate_series(0, 2) AS shards (s)`
 
-// A page has 10,000 shards, so the first page ends inside a video.
+// The export reads 10,000 counter shards per query, and each video here has three. So one video's shards are split
+// between two queries, and must still be summed.
 func TestExportCountsSumsShardsAcrossPages(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
@@ -73,7 +74,8 @@ func TestExportCountsSumsShardsAcrossPages(t *testing.T) {
 	requireViewAndExport(t, storagetest.Open(t, url), conn, queryLines(t, conn, "SELECT n::TEXT || ',' || (3 * n)::TEXT || ',3' FROM generate_series(1, 3400) AS v (n) ORDER BY n::TEXT"))
 }
 
-// guideSite is a site with the guide's table of posts, and the guide's statements for PostgreSQL.
+// guideSite is a test database with the example table of posts from deploy/docs/sql.md, and that guide's example
+// statements for PostgreSQL.
 type guideSite struct {
 	store                    *sqlstore.Store
 	conn                     *pgx.Conn

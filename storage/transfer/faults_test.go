@@ -15,7 +15,8 @@ import (
 func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	node := storagetest.Open(t, db.url) // a node shares the database with an import, but not its queue
+	// A second Store imitates a serving node, which uses the import's database but has its own write queue.
+	node := storagetest.Open(t, db.url)
 	stop := storagetest.Load(t, node, 4, 50*time.Millisecond, storagetest.RandomSets(20, 1000))
 	storagetest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
 	require.Zero(t, storagetest.Drift(t, db.conn), "during the import")

@@ -30,12 +30,14 @@ func fieldNames() []string { return []string{"user_id", "video_id", "reaction", 
 type Format struct {
 	// Columns maps a field, such as user_id, to the name of its column, to a position from 1, or to "" for no column.
 	Columns map[string]string
-	// Like, Dislike and None list values of the reaction column. Like replaces all built-in values.
-	// With Like and without None, each unlisted value means NONE.
+	// Like, Dislike and None list the values of the reaction column that mean each reaction. Setting Like turns off
+	// all default values, such as "1" and "-1". If Like is set and None is not, every unlisted value means NONE.
 	Like, Dislike, None []string
 	// Delimiter separates the columns.
 	Delimiter string
-	// Quoting is "csv", "backslash" or "none". The default is "csv", but rejects a backslash in a tab-separated file.
+	// Quoting says how the file escapes special characters: "csv", "backslash" or "none". Empty is like "csv",
+	// except that a tab-separated line with a backslash is rejected, because the backslash may or may not be an
+	// escape.
 	Quoting string
 	// FirstLine is "header" or "data". The default detects a header.
 	FirstLine string
@@ -62,10 +64,11 @@ func (f Format) Validate() error {
 	return nil
 }
 
-// check reads up to the first line that holds a known reaction or a state. If the file has no such line, the flags
-// are probably wrong, and check returns ErrFormat with the problem of the first line.
+// check verifies that the file has at least one valid line. If it has none, the format options are probably wrong,
+// and check returns ErrFormat with the first line's error.
 func (f Format) check(file io.ReaderAt) error {
-	latest := time.Now().Add(time.Hour) // the database's clock decides later
+	// This is only a rough limit on future timestamps. The import itself checks them against the database's clock.
+	latest := time.Now().Add(time.Hour)
 	var first error
 
 	for l, err := range f.lines(file, reactionColumns()) {
@@ -142,7 +145,8 @@ func (w lineWriter) write(object any, values ...string) error {
 	return err
 }
 
-// exportedReaction is a line of an export of reactions. OpenBackup recognizes a backup by the first key.
+// exportedReaction is one JSON line of an export. created_at must stay the first key, because OpenBackup recognizes
+// a backup file by that key.
 type exportedReaction struct {
 	Time     string `json:"created_at"`
 	Reaction string `json:"reaction"`

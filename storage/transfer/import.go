@@ -27,8 +27,8 @@ const (
 	// groupSlots is the number of slots whose reactions an import writes together on PostgreSQL. More slots let a transaction
 	// add more likes to each counter shard that it locks. Fewer slots block fewer writes of clients.
 	groupSlots = 32
-	// groupsAtOnce is the number of slot groups that have a batch queued or in flight. It is one
-	// less while the import reads the next chunk.
+	// groupsAtOnce limits an import's concurrent goroutines. Each writes the reactions of one group of slots, except
+	// for one that reads ahead in the file.
 	groupsAtOnce = 4
 	// BatchLines is the most reactions that an import submits at once. The Store's batch limit should equal it.
 	BatchLines = 1024
@@ -44,7 +44,8 @@ type Importer struct {
 	Format Format
 	// Again allows importing a file a second time. That can bring back reactions that users have removed since.
 	Again bool
-	// Overwrite lets the file win against every reaction from before the import's first start, whatever a line's time.
+	// Overwrite makes the file replace stored reactions even if they are newer than the file's lines. Reactions made
+	// after the import first started still stay.
 	Overwrite bool
 	// DryRun makes the import report what it would do, and store nothing.
 	DryRun bool
@@ -67,14 +68,15 @@ type Write struct {
 	refused          bool // the video is deleted
 }
 
-// Lost reports whether a different stored reaction, or a stored undo, won against the line.
+// Lost reports whether the imported line was overruled: the database kept a different reaction, for example a newer
+// one.
 func (w Write) Lost() bool { return w.Stored != w.Set.Desired }
 
 // Summary counts the lines of a file by their result.
 type Summary struct {
 	Changed   int `json:"changed"`
 	Unchanged int `json:"unchanged"` // an equal or newer reaction was already stored, or is in the file
-	Lost      int `json:"lost"`      // the unchanged lines that differ from the stored reaction
+	Lost      int `json:"lost"`      // the part of Unchanged where the database kept a different reaction
 	Erased    int `json:"erased"`    // the line predates the erasure of its user's data
 	Skipped   int `json:"skipped"`   // an earlier import of the file had finished the line
 	Rejected  int `json:"rejected"`
@@ -89,19 +91,20 @@ type run struct {
 	lastLine    int    // the last line that an earlier import finished
 	maybeStored int    // how many of the next reactions an interrupted import may have stored
 	now         time.Time
-	started     time.Time // the import's first start
+	started     time.Time // when the import began; a resumed import keeps the original time
 	newest      newestLines
 	states      []stateLine
 	limiter     *rate.Limiter // its burst is the size of a batch
 
-	// groupOf numbers each slot's group. Groups are written concurrently, and a group's batches one at a time.
+	// groupOf maps each slot to a group of slots. The import writes different groups concurrently, and the batches
+	// within a group one at a time.
 	groupOf [storage.Slots]storage.Slot
 	// batchSlots is the number of consecutive slots that may share a batch.
 	batchSlots storage.Slot
 }
 
-// Import imports a file, or continues its interrupted import. It recognizes the file by its content and the options
-// that change its meaning.
+// Import imports a file, or resumes an interrupted import of the same file. It resumes only if the file's content
+// and the options for interpreting it are unchanged.
 func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary, error) {
 	if err := im.Format.check(file); err != nil {
 		return Summary{}, err
@@ -159,7 +162,9 @@ func (im Importer) newRun() *run {
 // readChunk returns the file's next valid reactions that are not imported yet, in the order in which to
 // store them. The result is empty at the end of the file.
 func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
-	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) { // a slow import also stores its progress every second
+	// With a rate limit, a chunk holds at most one second's lines, so that the import saves its progress every
+	// second.
+	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) {
 		l, err := next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -169,7 +174,9 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 		}
 
 		if state, isState := l.toState(); isState {
-			r.states = append(r.states, state) // also before lastLine: an import stores the states last
+			// Collect video states even from lines that an interrupted import has passed. States are stored only at
+			// the end of an import, so that import may not have stored them.
+			r.states = append(r.states, state)
 			continue
 		}
 
@@ -195,7 +202,7 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 	return chunk, nil
 }
 
-// toSet validates a line, and converts it to a write without a slot.
+// toSet validates an imported line and converts it to a write. The caller must fill in the slot.
 func (r *run) toSet(l line) (storage.Set, error) {
 	set, invalid := r.Format.toSet(l.fields, r.now)
 	set.DryRun = r.DryRun
@@ -222,7 +229,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() er
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
 
-	// Keep only the newest line of each reaction, which is sorted first.
+	// Keep only the newest line for each video and user. The chunk is sorted so that this line comes first.
 	chunk = slices.CompactFunc(kept, func(a, b Write) bool { return r.compareWrites(&a.Set, &b.Set) == 0 })
 	r.Unchanged += len(kept) - len(chunk)
 
@@ -236,7 +243,8 @@ func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() er
 	return r.restartErasures(ctx, chunk, erased)
 }
 
-// restartErasures erases users again whose imported reactions may have been stored after their erasure.
+// restartErasures repeats the erasure of each user who has an erased reaction in stored. An erasure that ran
+// concurrently with the import may have finished before the import wrote that reaction.
 func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(Write) bool) error {
 	if r.DryRun {
 		return nil
@@ -256,9 +264,9 @@ func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(W
 	return nil
 }
 
-// chooseGroups divides the slots into groups. On CockroachDB a transaction writes one slot, and the slots of
-// a region share a video's counter shard. Each region is therefore one group, so that the import's
-// transactions do not wait for each other's locks. If the regions are unknown, all slots are one group.
+// chooseGroups divides the slots into groups that the import writes concurrently. On CockroachDB, each region's
+// slots form one group: they update the same counter row of a video, so concurrent transactions within a region
+// would wait for each other's locks. If the regions are unknown, all slots form one group.
 func (r *run) chooseGroups(ctx context.Context) {
 	if !r.Store.DB.SQL.Traits.OneSlot {
 		r.batchSlots = groupSlots
@@ -277,8 +285,9 @@ func (r *run) chooseGroups(ctx context.Context) {
 	}
 }
 
-// compareWrites orders writes by group, by the slots that share a batch, and then by video. So the likes of
-// one video share a transaction, which updates the video's counter shard once.
+// compareWrites sorts writes so that the writes that can share a transaction are adjacent, and then by video and
+// user. One transaction thus gets many likes of the same video, and updates the video's counter shard once for all
+// of them.
 func (r *run) compareWrites(a, b *storage.Set) int {
 	if order := cmp.Or(cmp.Compare(r.groupOf[a.Slot], r.groupOf[b.Slot]), cmp.Compare(a.Slot/r.batchSlots, b.Slot/r.batchSlots)); order != 0 {
 		return order

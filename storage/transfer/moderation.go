@@ -41,8 +41,8 @@ func OpenBackup(name string) (*Backup, error) {
 // Close closes the file. All its lines are already on disk.
 func (b *Backup) Close() { b.file.Close() }
 
-// endLastLine ends a line that a crash has cut short, so that the line does not damage the next line. The
-// reaction of the short line was not removed.
+// endLastLine appends a newline if a crash has left the backup's last line incomplete, so that the next record
+// starts on its own line. No data is lost: Clear removes a reaction only after its whole line is on disk.
 func (b *Backup) endLastLine() error {
 	size, err := b.file.Seek(0, io.SeekEnd)
 	if err != nil || size == 0 {
@@ -103,9 +103,9 @@ func Clear(ctx context.Context, store *sqlstore.Store, user storage.UserID, back
 	return undo.Run(ctx, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, backup.save(chunk) })
 }
 
-// Merge moves the reactions of the user From to the user To, who must differ. Reactions keep their times.
-// If To has a row or a tombstone for a video, To keeps it. From keeps its reaction if To has a tombstone,
-// or if the video is deleted.
+// Merge moves the reactions of the user From to a different user, To. Reactions keep their times. If To has already
+// reacted to a video, or has undone a reaction to it, that choice stays. From loses each reaction, except where To
+// has undone a reaction to the video, or the video is deleted.
 type Merge struct {
 	// Store must be running.
 	Store    *sqlstore.Store
@@ -133,7 +133,9 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 			if reply.Result.Changed {
 				copied++
 			}
-			if reply.Result.Reaction != storage.None { // an earlier merge in the other direction may have left the tombstone
+			// Remove From's reaction only if To now has one. After an earlier merge in the other direction, To has a
+			// tombstone that blocks the copy, and both users would end up without the reaction.
+			if reply.Result.Reaction != storage.None {
 				selected = append(selected, chunk[i])
 			}
 		}
@@ -146,12 +148,13 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 func (m Merge) copyOf(e sqlstore.ListEntry) storage.Set {
 	return storage.Set{
 		Slot: m.SlotOf(e.Video, m.To), Video: e.Video, User: m.To, Desired: e.Reaction, Cause: storage.CauseAdmin,
-		ImportedTime: e.UpdatedAt, ReplaceBefore: noTime(), // no row or tombstone is older, so the write replaces none
+		// No stored row is older than noTime, so the write never replaces an existing row of the user To.
+		ImportedTime: e.UpdatedAt, ReplaceBefore: noTime(),
 	}
 }
 
-// checkErasures fails if To was erased, or if an erasure of From covers a reaction of the chunk. It restarts
-// the erasure of To, because that erasure may have missed reactions that this or an interrupted merge has written.
+// checkErasures fails if the user To was erased, or if chunk has a reaction from before an erasure of the user From.
+// If To was erased, it also restarts that erasure, to remove any reactions that a merge has copied to To meanwhile.
 func (m Merge) checkErasures(ctx context.Context, chunk []sqlstore.ListEntry) error {
 	cutoffs, err := erasure.Cutoffs(ctx, m.Store.DB, []storage.UserID{m.From, m.To})
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 
 // newestLines holds the newest line of a file for each (video, user). At equal times, it holds the first line.
 //
-// An ordinary line needs no entry: its row stores its time, so an older line loses against the row. But an overwriting
-// line ignores that time, and a line with NONE stores no time. So the import writes only the newest of such lines.
+// If a file has several lines for one pair, the newest must win. Usually the stored row's timestamp ensures that,
+// and the pair needs no entry here. But Importer.Overwrite ignores that timestamp, and a line with NONE does not
+// store its time. In these two cases, the import uses this map to skip the older lines.
 type newestLines map[keyHash]struct {
 	number    int
 	unixMicro int64
@@ -23,11 +24,13 @@ type newestLines map[keyHash]struct {
 type keyHash [16]byte
 
 func hashKey(set storage.Set) keyHash {
-	sum := sha256.Sum256([]byte(string(set.Video) + "\x00" + string(set.User))) // a video id has no control characters
+	// The NUL separator is unambiguous, because a video id has no control characters.
+	sum := sha256.Sum256([]byte(string(set.Video) + "\x00" + string(set.User)))
 	return keyHash(sum[:])
 }
 
-// add remembers the newest line of a (video, user). It starts at that pair's first line that sets NONE or overwrites.
+// add records a line if it is the newest so far for its (video, user). To save memory, add ignores a pair until one
+// of its lines sets NONE or is imported with Overwrite. For other lines, the write itself keeps the newest reaction.
 func (n newestLines) add(number int, set storage.Set) {
 	needed := set.Desired == storage.None || !set.ReplaceBefore.IsZero()
 	if !needed && len(n) == 0 {
@@ -43,7 +46,8 @@ func (n newestLines) add(number int, set storage.Set) {
 	}
 }
 
-// supersede reports whether another line of the file wins against the given line.
+// supersede reports whether the import must skip a line, because the file has a newer line for the same video and
+// user. At equal times, the first line counts as newer.
 func (n newestLines) supersede(number int, set storage.Set) bool {
 	if len(n) == 0 || !guard.NewestLine {
 		return false
@@ -54,7 +58,8 @@ func (n newestLines) supersede(number int, set storage.Set) bool {
 	return found && (at < newest.unixMicro || at == newest.unixMicro && number > newest.number)
 }
 
-// findNewest reads the whole file, and fills r.newest.
+// findNewest reads the whole file before the import writes, and records in r.newest which line is the newest for a
+// video and user. The import can then skip outdated lines.
 func (r *run) findNewest(ctx context.Context, file io.ReaderAt) error {
 	r.newest = newestLines{}
 	for l, err := range r.Format.lines(file, reactionColumns()) {

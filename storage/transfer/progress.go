@@ -29,7 +29,8 @@ var ErrImportedBefore = errors.New("importing it again would bring back reaction
 // errRollBack ends a dry run's transaction without a commit.
 var errRollBack = errors.New("roll back")
 
-// identify returns the key of an import's progress: a hash of the file, and of the options that change the file's meaning.
+// identify returns the key under which an import stores its progress: a hash of the file's content and of the
+// options for interpreting it.
 func (im Importer) identify(file io.Reader) (string, error) {
 	hash := sha256.New()
 	if err := json.NewEncoder(hash).Encode([]any{im.Format, im.Overwrite}); err != nil {

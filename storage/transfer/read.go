@@ -125,12 +125,14 @@ func detectDelimiter(first string) string {
 func isNull(value string) bool { return value == `\N` || value == "NULL" }
 
 func (f Format) csvRecords(file io.Reader, first string) func() (record, error) {
-	var unread bytes.Buffer // package csv does not tell whether a value was quoted
+	// Keep the raw input to tell NULL from "NULL": encoding/csv does not report whether a value was quoted.
+	var unread bytes.Buffer
 	in := csv.NewReader(io.TeeReader(file, &unread))
 	in.Comma, _ = utf8.DecodeRuneInString(f.Delimiter)
 	in.FieldsPerRecord = -1
 	in.ReuseRecord = true
-	// An id may start with a space. The spaces are padding only if the first line has one after every delimiter.
+	// Leading spaces can be part of an id. So trim them only if the first line has a space after every delimiter, as
+	// in "a, b, c".
 	in.TrimLeadingSpace = f.Delimiter != "\t" && strings.Contains(first, f.Delimiter) &&
 		strings.Count(first, f.Delimiter) == strings.Count(first, f.Delimiter+" ")
 
@@ -236,11 +238,11 @@ func (f Format) tableReader(next func() (record, error), columns []column) (func
 		return nil, err
 	}
 
-	var header []string // joined files repeat their header
+	var header []string // kept to skip repeated header lines, as in concatenated files
 	if firstIsRead {
 		header = slices.Clone(first.values)
 	}
-	footer := regexp.MustCompile(`^\(\d+ rows?\)$`) // psql prints it
+	footer := regexp.MustCompile(`^\(\d+ rows?\)$`) // psql ends its output with a line such as "(3 rows)"
 	holdsNoData := func(values []string) bool {
 		return !slices.ContainsFunc(values, isSet) || slices.Equal(values, header) || len(values) == 1 && footer.MatchString(values[0])
 	}
@@ -275,14 +277,17 @@ func (f Format) pick(r record, columns []column, positions []int) line {
 			r.fields[i] = r.values[position]
 		}
 
-		if f.Delimiter == "\t" && f.Quoting == "" && strings.Contains(r.fields[i], `\`) { // a guess could change an id
+		// A backslash may be an escape or a literal character. Reject the line, because a wrong guess would change
+		// an id.
+		if f.Delimiter == "\t" && f.Quoting == "" && strings.Contains(r.fields[i], `\`) {
 			r.problem = errors.New("a backslash is ambiguous: add --quoting backslash for PostgreSQL and MySQL, or --quoting csv for a spreadsheet")
 		}
 	}
 	return r.line
 }
 
-// jsonReader reads JSON lines. The keys of the first whole object in start serve as the header.
+// jsonReader returns a function that reads the next JSON line. start is the beginning of the file. The keys of the
+// first valid object in start serve as the column names.
 func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (func() (line, error), error) {
 	var keys []string
 	for text := range strings.Lines(start) {

@@ -13,10 +13,12 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// statesPerStatement is the most states of videos that one statement reads or writes.
+// statesPerStatement is the maximum number of videos whose state (active, disabled or deleted) one SQL statement
+// reads or writes.
 const statesPerStatement = 1000
 
-// stateNames has the values of the field reaction in a line that holds a video's state. Such a line has no user.
+// stateNames returns the words that mark a video as disabled or deleted in an exported file. Such a line has the
+// word in its reaction column, and an empty user id.
 func stateNames() []string {
 	return []string{storage.VideoDisabled: "DISABLED", storage.VideoDeleted: "DELETED"}
 }
@@ -41,8 +43,9 @@ type stateLine struct {
 	state storage.VideoState
 }
 
-// toState reports whether a line is a valid line with a video's state. It accepts only an export's upper case:
-// in a site's own table, "deleted" without a user is more likely a removed anonymous vote.
+// toState parses a line that marks a video as DISABLED or DELETED, and reports whether l is such a line. The word
+// must be in upper case, as ExportAll writes it. In a file from another system, a lower-case "deleted" more likely
+// means a removed vote, and must not delete the video.
 func (l line) toState() (stateLine, bool) {
 	if l.problem != nil || l.fields[0] != "" {
 		return stateLine{}, false
@@ -53,8 +56,9 @@ func (l line) toState() (stateLine, bool) {
 	return stateLine{l.number, video, storage.VideoState(state)}, state > 0 && video.Valid() //nolint:gosec // an index of stateNames
 }
 
-// importStates stores the states of videos that have no stored state. So a file never deletes a video that
-// an operator has restored. It runs after the reactions are stored, because a deleted video refuses them.
+// importStates disables or deletes the videos that the file marks so. It never changes a state that is already
+// stored, so a file cannot delete a video that an operator has restored. It must run after the reactions are
+// imported, because writes to a deleted video fail.
 func (r *run) importStates(ctx context.Context) error {
 	stored, err := readStates(ctx, r.Store.DB, sqldb.Column(r.states, func(l stateLine) storage.VideoID { return l.video }))
 	if err != nil {
@@ -84,8 +88,9 @@ func (r *run) importStates(ctx context.Context) error {
 	return nil
 }
 
-// insertStates stores states, and waits for the writes that have read the earlier states. It also waits if
-// lines is empty, because an interrupted import may have stored the states without waiting.
+// insertStates marks videos as disabled or deleted. It then waits for the writes in flight, which may still treat
+// these videos as active. It waits even if lines is empty, because an earlier import may have been interrupted
+// between the two steps.
 func insertStates(ctx context.Context, store *sqlstore.Store, lines []stateLine) error {
 	for part := range slices.Chunk(lines, statesPerStatement) {
 		err := store.DB.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {

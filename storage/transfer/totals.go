@@ -19,14 +19,16 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// maxTotal is above the likes of any known video. It stops a wrong column, such as a Unix time, from filling the disk.
+// maxTotal is the largest like or dislike count that an import accepts; no known video has more. An import stores
+// one row per like, so a wrongly chosen column, such as a Unix time, would otherwise fill the disk.
 const maxTotal = 100_000_000
 
 func totalsColumns() []column {
 	return []column{reactionColumns()[1], {names: []string{"likes"}}, {names: []string{"dislikes"}, optional: true}}
 }
 
-// madeUpUser holds one like or one dislike of an imported total. A total of n uses the users 1 to n, for every video.
+// madeUpUser is a synthetic user, for importing a file that has only counts. A count of n likes is stored as one
+// like from each of the synthetic users 1 to n, and likewise for dislikes. All videos share these users.
 type madeUpUser struct {
 	reaction storage.Reaction
 	number   int // starts at 1
@@ -37,7 +39,7 @@ func (u madeUpUser) name() string {
 	return strings.ToLower(u.reaction.String()) + ":" + strconv.Itoa(u.number)
 }
 
-// parseMadeUpUser reads an id as an export writes it.
+// parseMadeUpUser parses the id of a synthetic user that holds part of an imported count, such as "§total:like:17".
 func parseMadeUpUser(id string) (madeUpUser, bool) {
 	name, found := strings.CutPrefix(id, storage.MadeUpPrefix)
 	if !found {
@@ -49,7 +51,7 @@ func parseMadeUpUser(id string) (madeUpUser, bool) {
 	if kind == "dislike" {
 		user.reaction = storage.Dislike
 	}
-	user.number, _ = strconv.Atoi(number) // the comparison below finds every error
+	user.number, _ = strconv.Atoi(number) // an invalid number fails the checks in the next line
 	return user, user.number > 0 && user.name() == name
 }
 
@@ -67,8 +69,8 @@ type total struct {
 	video    storage.VideoID
 	reaction storage.Reaction
 	want     int
-	stored   []bool // stored[n-1] is true if the made-up user n has the reaction; nil if no user up to want has it
-	surplus  []int  // the made-up users above want that have a reaction
+	stored   []bool // stored[n-1]: does made-up user n already have the reaction? nil means all false
+	surplus  []int  // made-up users with numbers above want, whose reactions the import must remove
 }
 
 // videoTotals holds a video's total of likes and its total of dislikes.
@@ -159,7 +161,8 @@ func (l line) toTotals() (totals videoTotals, _ error) {
 	return totals, nil
 }
 
-// rejectDeleted rejects the line of each deleted video once. The writes would reject it once for each reaction.
+// rejectDeleted reports one error for each deleted video in the file, and returns the other videos. Without this
+// check, the import would report one error for each like of a deleted video.
 func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoTotals, error) {
 	states, err := readStates(ctx, r.Store.DB, sqldb.Column(videos, func(v videoTotals) storage.VideoID { return v[0].video }))
 	if err != nil {
@@ -177,7 +180,8 @@ func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoT
 	return kept, nil
 }
 
-// compareTotals reads all reactions of made-up users, and marks them in videos as stored or as surplus.
+// compareTotals compares the file's counts with the reactions that earlier imports of counts have stored. It records
+// in videos which of the needed reactions already exist, and which stored reactions must be removed.
 func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPlan, error) {
 	plan := TotalsPlan{Videos: len(videos)}
 	byID := make(map[storage.VideoID]*videoTotals, len(videos))
@@ -231,10 +235,12 @@ func (t *total) differences() iter.Seq2[int, storage.Reaction] {
 	}
 }
 
-// writeTotals stores the differences in chunks. count is the number of differences.
+// writeTotals adds and removes reactions of made-up users until they match the file's counts. count is the number of
+// writes needed.
 func (r *run) writeTotals(ctx context.Context, videos []videoTotals, count int) error {
 	r.chooseGroups(ctx)
-	always := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) // a made-up user has no live reaction to protect
+	// The writes replace stored reactions of any age. That is safe, because no real user's reaction is among them.
+	always := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 
 	var chunk []Write
 	done := 0

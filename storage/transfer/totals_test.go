@@ -14,7 +14,8 @@ import (
 
 const totalsHeader = "video_id,likes,dislikes\n"
 
-// loadTotals imports totals. It returns the announcement and the rejected lines as text.
+// loadTotals imports text as a file of counts per video. report holds the import's TotalsPlan and its rejected
+// lines.
 func (db database) loadTotals(im Importer, text string) (sum Summary, report string) {
 	im.Store, im.SlotOf, im.Progress = db.store, slotOf, func(int64, int64) {}
 	im.Reject = func(line int, reason error) { report += fmt.Sprintf("%d %.9s, ", line, reason) }
@@ -34,7 +35,9 @@ func TestTotalsAddToRealReactionsAndFollowTheLastFile(t *testing.T) {
 	db := newDatabase(t)
 	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now()), ('gone', 3, 1, now())")
-	db.load(header + "§total:like:4,cat,LIKE,2020-01-01\n§total:like:2,cat,DISLIKE,2020-01-01") // gaps, as after an interruption, and a wrong reaction
+	// Store reactions that the next import must correct: a gap in the numbering of the made-up users, as after an
+	// interrupted import, and a dislike by a user that should hold a like.
+	db.load(header + "§total:like:4,cat,LIKE,2020-01-01\n§total:like:2,cat,DISLIKE,2020-01-01")
 	for _, step := range []struct {
 		name, file, report string
 		importer           Importer

@@ -19,7 +19,8 @@ import (
 
 const header = "user_id,video_id,reaction,created_at\n"
 
-// A rate limit also limits the lines of a chunk, so a short file can have two chunks.
+// The large test file must span at least two chunks, the units in which an import saves its progress. Short test
+// runs set a rate limit, because that makes the chunks smaller, and so allows a smaller file.
 var (
 	largeRate  = storagetest.Size(10_000, 0)
 	largeChunk = cmp.Or(largeRate, chunkLines)
@@ -148,7 +149,9 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 [
 {"user_id":"ann","item_id":"\\ufffd\ud800","value":1,"created_at":"2020-01-01"}
 {"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 reaction: ")
-	storagetest.Exec(t, db.conn, "DELETE FROM videos") // an imported state gets a new time
+	// Leave video states out of the export. An import gives them new timestamps, so the compared exports would
+	// differ.
+	storagetest.Exec(t, db.conn, "DELETE FROM videos")
 	want := db.export("csv")
 	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
 	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")

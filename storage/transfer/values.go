@@ -12,8 +12,8 @@ import (
 	"likewise/storage"
 )
 
-// noTime returns the time of a line that has none. It is older than every erasure and every stored reaction.
-// An export writes it as 1970-01-01T00:00:00Z, so it survives another import.
+// noTime returns the Unix epoch, the timestamp given to an imported reaction that has no created_at. It is older
+// than every erasure and every real timestamp. An export writes it as 1970-01-01T00:00:00Z, which imports unchanged.
 func noTime() time.Time { return time.Unix(0, 0) }
 
 // toSet validates an imported line and converts it to a write. The caller must fill in the slot.
@@ -40,8 +40,9 @@ func (f Format) toSet(text fields, now time.Time) (set storage.Set, err error) {
 	return set, err
 }
 
-// reaction returns the meaning of a value, or None and false for an unknown value. 0 is unknown unless a
-// flag lists it: it is a dislike in a boolean column, and no reaction in a column of 1, 0 and -1.
+// reaction parses a value of an imported file's reaction column. It returns None and false for an unknown value. "0"
+// is unknown unless f lists it, because it is ambiguous: it means a dislike in a boolean column, but no reaction in
+// a column of 1, 0 and -1.
 func (f Format) reaction(value string) (_ storage.Reaction, known bool) {
 	value = plainValue(value)
 	among := func(list ...string) bool {
@@ -55,7 +56,7 @@ func (f Format) reaction(value string) (_ storage.Reaction, known bool) {
 		return storage.Dislike, true
 	case among(f.None...):
 		return storage.None, true
-	case len(f.Like) > 0: // 1 can be the worst rating
+	case len(f.Like) > 0: // custom values turn off the defaults below: in star ratings, "1" is not a like
 		return storage.None, false
 	case among("LIKE", "1", "+1", "true", "t"):
 		return storage.Like, true
@@ -65,7 +66,8 @@ func (f Format) reaction(value string) (_ storage.Reaction, known bool) {
 	return storage.None, among("NONE")
 }
 
-// plainValue writes equal numbers alike: 4.0 becomes 4, and 4,50 becomes 4.5.
+// plainValue normalizes a decimal number, so that equal numbers are equal strings: "4.0" becomes "4", "4,50" becomes
+// "4.5".
 func plainValue(value string) string {
 	value = strings.TrimSpace(value)
 	if !strings.ContainsAny(value, ".,") {
@@ -98,7 +100,9 @@ func (f Format) parseTime(text string, now time.Time) (time.Time, error) {
 	if t.Unix() < 0 || t.After(now) {
 		return t, fmt.Errorf("created_at: want a time between 1970 and now, have %.40q", text)
 	}
-	return t.Truncate(time.Microsecond), nil // as stored, so that a second import finds the same time
+	// The database stores microseconds. With more precision, a line would look newer than its own row in a second
+	// import.
+	return t.Truncate(time.Microsecond), nil
 }
 
 // parseUnixTime reads seconds, milliseconds, microseconds or nanoseconds since 1970, and tells the unit by the
