@@ -115,7 +115,7 @@ func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
 	return strings.Join(ours, "; "), nil
 }
 
-// schemaChange is a job that changes a schema.
+// schemaChange describes a CockroachDB job that runs a DDL statement in the background.
 type schemaChange struct{ ID, Status, Description string }
 
 // affects reports whether a CockroachDB schema change job alters the named database or one of its tables.

@@ -152,7 +152,7 @@ func TestStandbyUnderFaults(t *testing.T) {
 			return replayed
 		})
 		b.requireRejects(t, counts.FollowerClockAhead)
-		// A new node never saw the future heartbeat, so it trusts the standby.
+		// Only a node that saw the heartbeat dated 30 s ahead rejects the standby. A new node reads from it.
 		awaitFollowerCount(t, openWithStandby(t, b.url, storagetest.StandbyURL(t, standby, b.url)), "cat", now)
 	})
 
