@@ -92,11 +92,14 @@ func attacks() map[string]string {
 		"HTTP2 many fields":       http2Attack(200, endHeaders|noWindow, "PUT", write, fields...),
 		"HTTP2 250 fields":        http2Attack(200, endHeaders|noWindow, "PUT", write, fields[:2*250]...),
 		"HTTP2 unfinished header": http2Attack(1, 0, "PUT", write, "cookie", strings.Repeat("~", 60_000)),
-		"HTTP2 malformed":         http2Attack(1000, complete|noWindow, "GET", write, append(cookies, "te", "x")...),
-		"HTTP2 slow bodies":       http2Attack(1000, endHeaders, "PUT", write),
-		"HTTP2 streams":           http2Attack(1000, complete, "GET", watch),
-		"HTTP2 resets":            http2Attack(5000, complete|thenReset, "GET", batch, cookies[:8]...),
-		"HTTP2 unread replies":    http2Attack(1000, complete|noWindow, "GET", batch, "accept-encoding", "gzip"),
+		"HTTP2 long list": http2Attack(200, endHeaders, "POST", "/likewise.v1.ReactionService/GetCounts",
+			"content-type", "application/proto", "accept-encoding", strings.Repeat("a,", 15_000)),
+		"HTTP2 pings":          http2Attack(0, 0, "", "") + strings.Repeat("\x00\x00\x08\x06\x00\x00\x00\x00\x0012345678", 30_000),
+		"HTTP2 malformed":      http2Attack(1000, complete|noWindow, "GET", write, append(cookies, "te", "x")...),
+		"HTTP2 slow bodies":    http2Attack(1000, endHeaders, "PUT", write),
+		"HTTP2 streams":        http2Attack(1000, complete, "GET", watch),
+		"HTTP2 resets":         http2Attack(5000, complete|thenReset, "GET", batch, cookies[:8]...),
+		"HTTP2 unread replies": http2Attack(1000, complete|noWindow, "GET", batch, "accept-encoding", "gzip"),
 	}
 }
 

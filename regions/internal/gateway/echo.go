@@ -25,6 +25,7 @@ func limitEcho(r *http.Request) {
 	for _, name := range []string{
 		"Content-Type", "Content-Encoding", "Grpc-Encoding", "Grpc-Timeout",
 		"Connect-Content-Encoding", "Connect-Protocol-Version", "Connect-Timeout-Ms",
+		"Accept-Encoding", "Grpc-Accept-Encoding", "Connect-Accept-Encoding", // Connect splits these lists, at a high cost
 	} {
 		if values := r.Header[name]; len(values) > 0 && len(values[0]) > maxEchoBytes {
 			values[0] = values[0][:maxEchoBytes] + "(...)" // the suffix keeps the value invalid

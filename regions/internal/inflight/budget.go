@@ -22,6 +22,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/time/rate"
 
 	"likewise/regions/internal/guard"
 	"likewise/regions/limits"
@@ -41,6 +42,11 @@ const (
 	// backoff is how long a reader waits because of heavyBytes or maxClosingBytes.
 	backoff = 100 * time.Millisecond
 
+	// An HTTP/2 request may be followed by freeFrames frames. The server reads further frames, such as a flood of PINGs,
+	// at most at extraFrameRate a second from all clients together.
+	freeFrames     = 16
+	extraFrameRate = 10_000
+
 	// maxPause is how long a network may exceed its share before the Budget evicts connections.
 	maxPause = 500 * time.Millisecond
 	// maxConns limits the connections of a network that is known not to be a proxy. The limit admits a large school.
@@ -49,8 +55,9 @@ const (
 
 // Budget accounts for the connections of one server. It is safe for concurrent use.
 type Budget struct {
-	proxies limits.Proxies
-	dropped prometheus.Counter
+	proxies     limits.Proxies
+	dropped     prometheus.Counter
+	extraFrames *rate.Limiter
 
 	mu       sync.Mutex
 	held     int                       // guarded by mu; bytes
@@ -71,8 +78,9 @@ type network struct {
 // New returns a Budget. If proxies is nil, any address may be a proxy, so the number of connections has no limit.
 func New(proxies limits.Proxies, registerer prometheus.Registerer) *Budget {
 	return &Budget{
-		proxies:  proxies,
-		networks: make(map[netip.Prefix]*network),
+		proxies:     proxies,
+		extraFrames: rate.NewLimiter(extraFrameRate, extraFrameRate),
+		networks:    make(map[netip.Prefix]*network),
 		dropped: promauto.With(registerer).NewCounter(prometheus.CounterOpts{
 			Name: "likewise_regions_dropped_connections_total",
 			Help: "Connections closed because of too many connections or unfinished requests. A rise means an attack or overload.",

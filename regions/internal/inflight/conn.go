@@ -22,6 +22,8 @@ const (
 	// freeBufferBytes is the size of the largest HTTP/2 frame or header that leaves no charge. A connection keeps its
 	// largest read buffers until it closes.
 	freeBufferBytes = 4 << 10
+	// writeBufferBytes is the size of the buffer in which net/http collects outgoing HTTP/2 frames.
+	writeBufferBytes = 4 << 10
 	// maxRecordBytes is the size of the largest TLS record, and of the largest HTTP/2 frame that the server reads.
 	maxRecordBytes = 16 << 10
 )
@@ -87,12 +89,13 @@ type conn struct {
 	buffers   int           // the charge for read buffers
 	opening   []byte        // the first bytes, up to the length of the preface
 	frames    *frameScanner // nil unless the connection is HTTP/2
+	following int           // frames since the last request began
 	message   int           // the size of the current frame with its continuations
 
 	// Budget.mu guards these fields.
 	held    int           // the sum of all charges
 	pending int           // the charge for requests outside the handler
-	queued  int           // the charge for frames that arrived during the current Write
+	queued  int           // the charge for frames that arrived during a Write, until their answers are sent
 	fields  int           // the header lines of the current HTTP/1.1 request
 	evicted int           // what the connection held at its eviction, until Close
 	holder  *list.Element // in Budget.holders while held is not 0
@@ -152,10 +155,18 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 func (c *conn) chargeFrame(kind byte, size int) {
+	c.following++
+	if kind == headersFrame {
+		c.following = 0
+	}
+	if c.following > freeFrames && !c.trusted {
+		<-time.After(c.budget.extraFrames.Reserve().Delay())
+	}
+
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
 
-	if kind == headersFrame {
+	if kind == headersFrame || c.queued > 2*freeBufferBytes {
 		c.awaitRoomLocked()
 	}
 	if c.trusted {
@@ -217,7 +228,9 @@ func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.writing.Store(false)
 
-	c.set(&c.queued, 0)
+	if len(p) < writeBufferBytes { // net/http flushes a partly filled buffer only when its queue is empty
+		c.set(&c.queued, 0)
+	}
 	return n, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -18,9 +19,12 @@ import (
 
 // Estimates of the memory that a request holds in the handler.
 const (
-	requestBytes = 24 << 10 // the goroutine's stack, and the buffers of a small request
-	videoBytes   = 1 << 10  // the counts of one video in a reply
-	pageFactor   = 8        // for each protobuf byte of a list's page; JSON can escape one byte as six
+	requestBytes  = 24 << 10 // the goroutine's stack, and the buffers of a small request
+	freeTextBytes = 2 << 10  // requestBytes includes a URL and headers of this size
+	textFactor    = 12       // for each further byte of text; a parser may split the text into a list of tiny items
+	gzipBytes     = 96 << 10 // the decompressor, and the largest message
+	videoBytes    = 1 << 10  // the counts of one video in a reply
+	pageFactor    = 8        // for each protobuf byte of a list's page; JSON can escape one byte as six
 )
 
 type (
@@ -88,15 +92,31 @@ func Handler(next http.Handler) http.Handler {
 	})
 }
 
-// start replaces the connection's charge for the header of r by a charge for the whole request.
-func (c *conn) start(r *http.Request) *request {
-	size := requestBytes + len(r.Method) + len(r.Host) + 2*len(r.RequestURI) + fieldBytes*len(r.Trailer)
-	size += int(min(r.ContentLength, maxRecordBytes)) // HTTP/2 allocates this buffer for the first byte of the body
+// estimate returns the memory that a request can take before the handler reads the body.
+func estimate(r *http.Request) int {
+	size := requestBytes + int(min(r.ContentLength, maxRecordBytes)) // HTTP/2 allocates this buffer for the body's first byte
+	text := len(r.Method) + len(r.Host) + len(r.RequestURI)
+
+	for name := range r.Trailer {
+		size += fieldBytes
+		text += len(name)
+	}
 	for name, values := range r.Header {
 		for _, value := range values {
-			size += fieldBytes + len(name) + len(value)
+			size += fieldBytes
+			text += len(name) + len(value)
+		}
+		if name == "Grpc-Encoding" || strings.HasSuffix(name, "Content-Encoding") {
+			size += gzipBytes
 		}
 	}
+
+	return size + textFactor*max(text-freeTextBytes, 0)
+}
+
+// start replaces the connection's charge for the header of r by a charge for the whole request.
+func (c *conn) start(r *http.Request) *request {
+	size := estimate(r)
 
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
