@@ -160,15 +160,30 @@ func rejectEnumNumbers(data []byte, desc protoreflect.MessageDescriptor) *decode
 // and Connect holds the decoded message until the client ends the body.
 const maxProtoFields = 500
 
-// countFields counts the fields of an encoded message, up to the first malformed field.
-func countFields(data []byte) int {
-	for fields := 0; ; fields++ {
-		_, _, size := protowire.ConsumeField(data)
+// countFields counts the fields of an encoded message. It returns false if the message is malformed or has a group.
+// No request has groups, and protobuf skips nested groups by recursion, which can take megabytes of stack.
+func countFields(data []byte, desc protoreflect.MessageDescriptor) (fields int, ok bool) {
+	for ; len(data) > 0; fields++ {
+		number, kind, tagSize := protowire.ConsumeTag(data)
+		if tagSize < 0 || kind == protowire.StartGroupType {
+			return fields, false
+		}
+		data = data[tagSize:]
+
+		if field := desc.Fields().ByNumber(number); field != nil && field.Message() != nil && kind == protowire.BytesType {
+			nested, _ := protowire.ConsumeBytes(data)
+			if _, ok := countFields(nested, field.Message()); !ok {
+				return fields, false
+			}
+		}
+
+		size := protowire.ConsumeFieldValue(number, kind, data)
 		if size < 0 {
-			return fields
+			return fields, false
 		}
 		data = data[size:]
 	}
+	return fields, true
 }
 
 func decodeProto(data []byte, msg proto.Message) *decodeError {
@@ -176,10 +191,11 @@ func decodeProto(data []byte, msg proto.Message) *decodeError {
 		return &decodeError{message: tooLargeMessage}
 	}
 	desc := msg.ProtoReflect().Descriptor()
-	if countFields(data) > maxProtoFields {
+	fields, wellFormed := countFields(data, desc)
+	if fields > maxProtoFields {
 		return requestError("the message has more than %d values: send at most %d ids", maxProtoFields, rpc.MaxBatch)
 	}
-	if err := proto.Unmarshal(data, msg); err != nil {
+	if !wellFormed || proto.Unmarshal(data, msg) != nil {
 		return requestError("the message is not a valid %s in protobuf's wire format: encode it with this service's .proto file", desc.Name())
 	}
 	return rejectUnknownFields(msg.ProtoReflect())

@@ -18,6 +18,9 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
+// maxBrackets limits the nesting that explainJSON parses, because encoding/json allocates memory for each level.
+const maxBrackets = 500
+
 // explainJSON finds out why protojson rejected data. It parses data again, because
 // protojson's errors are unstable text and do not identify the field.
 func explainJSON(data []byte, desc protoreflect.MessageDescriptor) *decodeError {
@@ -26,6 +29,10 @@ func explainJSON(data []byte, desc protoreflect.MessageDescriptor) *decodeError 
 	}
 	if offset := invalidUTF8Offset(data); offset >= 0 {
 		return requestError("the body is not UTF-8 at byte %d: send JSON in UTF-8", offset)
+	}
+
+	if bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > maxBrackets {
+		return requestError("the body is not a valid %s: see /openapi.yaml", desc.Name())
 	}
 
 	var object json.RawMessage

@@ -93,8 +93,8 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"truncated JSON":        {put(`{"reaction":"LIKE"`), 400, "invalid JSON at byte 18"},
 		"two objects":           {put(likeBody + "{}"), 400, "invalid JSON at byte 20"},
 		"string for object":     {put(`"LIKE"`), 400, "is not a JSON object"},
-		"deep nesting":          {put(strings.Repeat("[", 15_000)), 400, "invalid JSON at byte"},
-		"deep balanced nesting": {put(`{"reaction":` + strings.Repeat("[", 8_000) + strings.Repeat("]", 8_000) + "}"), 400, badReaction},
+		"deep nesting":          {put(strings.Repeat("[", 15_000)), 400, "is not a valid SetReactionRequest"},
+		"deep balanced nesting": {put(`{"reaction":` + strings.Repeat("[", 8_000) + strings.Repeat("]", 8_000) + "}"), 400, "not a valid"},
 		"empty body":            {put(""), 400, "the body is empty: send a JSON object with reaction, "},
 
 		"query with body":     {request{method: "PUT", target: reactionPath + "?reaction=LIKE", body: likeBody}, 400, `unknown query parameter "reaction"`},

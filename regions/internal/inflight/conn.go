@@ -22,6 +22,8 @@ const (
 	// freeBufferBytes is the size of the largest HTTP/2 frame or header that leaves no charge. A connection keeps its
 	// largest read buffers until it closes.
 	freeBufferBytes = 4 << 10
+	// connBytes is the memory of an HTTP/2 connection without requests.
+	connBytes = 64 << 10
 	// writeBufferBytes is the size of the buffer in which net/http collects outgoing HTTP/2 frames.
 	writeBufferBytes = 4 << 10
 	// maxRecordBytes is the size of the largest TLS record, and of the largest HTTP/2 frame that the server reads.
@@ -160,7 +162,7 @@ func (c *conn) chargeFrame(kind byte, size int) {
 		c.following = 0
 	}
 	if c.following > freeFrames && !c.trusted {
-		<-time.After(c.budget.extraFrames.Reserve().Delay())
+		c.throttle()
 	}
 
 	c.budget.mu.Lock()
@@ -185,6 +187,20 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	}
 	c.message += min(size, maxRecordBytes)
 	c.setLocked(&c.buffers, max(c.buffers, 6*(c.message-freeBufferBytes))) // TLS, the frame reader and two HPACK decoders have buffers
+}
+
+// throttle waits until extraFrameRate admits a frame. It charges for the whole connection meanwhile, because the client
+// may have left. Otherwise closed connections with unread frames would pile up.
+func (c *conn) throttle() {
+	delay := c.budget.extraFrames.Reserve().Delay()
+	if delay == 0 {
+		return
+	}
+
+	var charge int
+	c.set(&charge, connBytes)
+	<-time.After(delay)
+	c.set(&charge, 0)
 }
 
 // awaitRoomLocked waits until the connection may read another request.
