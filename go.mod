@@ -2,6 +2,9 @@ module likewise
 
 go 1.26.0
 
+// A parsed query takes about 100 bytes for each parameter, and net/url allows 10,000. A valid request has about 100.
+godebug urlmaxqueryparams=256
+
 require (
 	buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go v1.36.12-20260825204119-511051f7f437.2 // the rules in our .proto files, as Go
 	buf.build/go/protovalidate v1.4.0 // spells the fields that break rules

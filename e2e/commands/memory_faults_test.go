@@ -97,6 +97,8 @@ func attacks() map[string]string {
 		"HTTP2 pings":          http2Attack(0, 0, "", "") + strings.Repeat("\x00\x00\x08\x06\x00\x00\x00\x00\x0012345678", 30_000),
 		"HTTP2 malformed":      http2Attack(1000, complete|noWindow, "GET", write, append(cookies, "te", "x")...),
 		"HTTP2 slow bodies":    http2Attack(1000, endHeaders, "PUT", write),
+		"HTTP2 parameters":     http2Attack(100, complete|noWindow, "GET", watch+strings.ReplaceAll(strings.Join(lines[:3800], "&"), ":\r\n", "")),
+		"HTTP2 path segments":  http2Attack(200, complete|noWindow, "GET", "/v1"+strings.Repeat("/", 30_000)),
 		"HTTP2 streams":        http2Attack(1000, complete, "GET", watch),
 		"HTTP2 resets":         http2Attack(5000, complete|thenReset, "GET", batch, cookies[:8]...),
 		"HTTP2 unread replies": http2Attack(1000, complete|noWindow, "GET", batch, "accept-encoding", "gzip"),

@@ -175,6 +175,7 @@ func TestIdentifyChecksTokenHeader(t *testing.T) {
 		"upper-case ALG":           {header: `{"ALG":"HS256"}`, want: errMalformed},
 		"alg is null":              {header: `{"alg":null}`, want: errMalformed},
 		"alg is an array":          {header: `{"alg":["HS256"]}`, want: errMalformed},
+		"deep nesting":             {header: `{"alg":"HS256","x":` + strings.Repeat("[", 99) + strings.Repeat("]", 99) + `}`, want: errMalformed},
 		"kid is a number":          {header: `{"alg":"HS256","kid":1}`, want: errMalformed},
 		"alg with trailing space":  {header: `{"alg":"HS256 "}`, want: a.errs.algorithm},
 		"alg in lower case":        {header: `{"alg":"hs256"}`, want: a.errs.algorithm},

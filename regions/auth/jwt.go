@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"strconv"
@@ -47,7 +48,7 @@ func (c claims) caller() Caller {
 // splitToken decodes a token's parts and parses its header. It accepts only canonical base64url:
 // no padding, line breaks or nonzero trailing bits. So a token has exactly one valid encoding.
 func splitToken(token string) (signedToken, error) {
-	parts := strings.Split(token, ".")
+	parts := strings.SplitN(token, ".", 4)
 	if len(parts) != 3 {
 		return signedToken{}, errMalformed
 	}
@@ -70,9 +71,17 @@ func splitToken(token string) (signedToken, error) {
 	return signedToken{header: header, input: input, payload: raw[1], signature: raw[2]}, nil
 }
 
+// maxHeaderValues limits the brackets and commas in a token's header, which is parsed before the signature is verified.
+// The parser reads nested values by recursion, which can take megabytes of stack.
+const maxHeaderValues = 64
+
 // parseHeader parses a token's header. It ignores embedded keys and key URLs ("jwk", "jku", "x5u"),
 // because an attacker can set them.
 func parseHeader(raw []byte) (tokenHeader, error) {
+	if bytes.Count(raw, []byte("["))+bytes.Count(raw, []byte("{"))+bytes.Count(raw, []byte(",")) > maxHeaderValues {
+		return tokenHeader{}, errMalformed
+	}
+
 	fields, err := parseObject(raw)
 	if err != nil {
 		return tokenHeader{}, err

@@ -53,6 +53,7 @@ func TestConnectRejectsInvalidRequests(t *testing.T) {
 		"unknown JSON field":   {set(`{"userId":"bob"}`), 400, `the field "userId" is unknown: the request accepts videoId, reaction, idempotencyKey, expectedVersion`},
 		"NUL in field name":    {set(`{"a\u0000b":1}`), 400, `the field "a\x00b" is unknown`},
 		"invalid protobuf":     {setProto("\xff"), 400, "not a valid SetReactionRequest in protobuf's wire format"},
+		"protobuf group":       {setProto("\x4b\x4c"), 400, "not a valid SetReactionRequest"},
 		"unknown field number": {setProto(varintField(9)), 400, "SetReactionRequest has no field number 9"},
 		"nested unknown field": {nestedUnknown.with("Content-Type", "application/proto"), 400, "Duration has no field number 9"},
 		"wrong wire type":      {setProto(varintField(1)), 400, "the field video_id (number 1) of SetReactionRequest has the wrong wire type"},

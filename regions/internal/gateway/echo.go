@@ -19,8 +19,8 @@ func truncate(text string) string {
 	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 }
 
-// limitEcho truncates long protocol headers in r, and makes r.Body reject gRPC-Web trailers. Without limitEcho, Connect
-// would copy an invalid header or trailer of any size into its error response.
+// limitEcho truncates long protocol headers in r, and makes r.Body reject trailer frames. Without limitEcho, Connect
+// would copy an invalid header or trailer of any size into its error response, and would parse a trailer at a high cost.
 func limitEcho(r *http.Request) {
 	for _, name := range []string{
 		"Content-Type", "Content-Encoding", "Grpc-Encoding", "Grpc-Timeout",
@@ -32,15 +32,16 @@ func limitEcho(r *http.Request) {
 		}
 	}
 
-	if strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "grpc-web") && r.Body != http.NoBody {
+	contentType := strings.ToLower(r.Header.Get("Content-Type"))
+	if (strings.Contains(contentType, "grpc-web") || strings.Contains(contentType, "connect+")) && r.Body != http.NoBody {
 		r.Body = &messageFrames{ReadCloser: r.Body}
 	}
 }
 
-// trailerFlag marks a gRPC-Web frame that holds trailers. Only responses have trailers.
-const trailerFlag = 0x80
+// trailerFlags mark a frame that holds trailers, in gRPC-Web and in a Connect stream. Only responses have trailers.
+const trailerFlags = 0x80 | 0x02
 
-// messageFrames reads the body of a gRPC-Web request and fails at a trailer frame.
+// messageFrames reads the body of a gRPC-Web request or a Connect stream, and fails at a trailer frame.
 type messageFrames struct {
 	io.ReadCloser
 
@@ -58,8 +59,8 @@ func (f *messageFrames) Read(p []byte) (int, error) {
 
 	n, err := f.ReadCloser.Read(p[:min(len(p), len(f.prefix)-f.filled)])
 	f.filled += copy(f.prefix[f.filled:], p[:n])
-	if f.prefix[0]&trailerFlag != 0 {
-		return 0, invalidf("a gRPC-Web request has no trailers: send only the message")
+	if f.prefix[0]&trailerFlags != 0 {
+		return 0, invalidf("a request has no trailers: send only the message")
 	}
 
 	if f.filled == len(f.prefix) {

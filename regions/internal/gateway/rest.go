@@ -29,6 +29,8 @@ const (
 	timeoutHeader = "X-Server-Timeout"
 	// maxTimeoutSeconds keeps the timeout from overflowing a time.Duration.
 	maxTimeoutSeconds = 1e6
+	// maxSegments limits the memory of a split path. Every route has fewer segments.
+	maxSegments = 16
 	// replyBufferBytes is the size of a pooled buffer for a JSON reply. The counts of 100 videos with short ids fit in
 	// it.
 	replyBufferBytes = 24 << 10
@@ -54,7 +56,7 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 	}
 
 	// Split the path before percent-decoding it, so that an encoded slash (%2F) does not start a new segment.
-	segments := strings.Split(rawPath(r.URL), "/")
+	segments := strings.SplitN(rawPath(r.URL), "/", maxSegments)
 	var allowed []string
 	for _, rt := range routes {
 		if !rt.matches(segments) {
