@@ -75,7 +75,7 @@ type network struct {
 	resumed     *sync.Cond  // signals the end of a pause
 }
 
-// New returns a Budget. If proxies is nil, any address may be a proxy, so the number of connections has no limit.
+// New returns a Budget. If proxies is nil, any address may be a proxy, so only a paused network has a limit on connections.
 func New(proxies limits.Proxies, registerer prometheus.Registerer) *Budget {
 	return &Budget{
 		proxies:     proxies,
@@ -108,7 +108,9 @@ func (b *Budget) admit(c *conn) bool {
 	}
 	c.network = b.networks[account.prefix]
 
-	if b.proxies != nil && !c.trusted && c.network.conns >= maxConns {
+	// The server does not read a paused network's new connections, so those that the client has closed would pile up.
+	limited := b.proxies != nil || c.network.pause != nil
+	if limited && !c.trusted && c.network.conns >= maxConns {
 		b.dropped.Inc()
 		return false
 	}

@@ -1,8 +1,10 @@
 package inflight
 
 import (
+	"crypto/tls"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,4 +41,20 @@ func TestBudgetEvictsProxyOnlyBeyondItsShare(t *testing.T) {
 
 	proxy.set(&proxy.pending, proxiesBytes+1)
 	require.True(t, proxy.closed)
+}
+
+func TestLongTLSHandshakeClosesConnection(t *testing.T) {
+	t.Parallel()
+	client, server := net.Pipe()
+	defer client.Close()
+
+	c := &conn{socket: server, budget: New(nil, nil)}
+	c.Conn = tls.Server(tlsMeter{server, c}, &tls.Config{})
+	require.True(t, c.budget.admit(c))
+
+	long := &tls.Config{ServerName: "localhost", NextProtos: slices.Repeat([]string{"a"}, maxHandshakeBytes/2)}
+	go func() { _ = tls.Client(client, long).HandshakeContext(t.Context()) }()
+
+	_, err := c.Read(make([]byte, 1))
+	require.ErrorIs(t, err, net.ErrClosed)
 }

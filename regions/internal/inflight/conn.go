@@ -28,6 +28,13 @@ const (
 	writeBufferBytes = 4 << 10
 	// maxRecordBytes is the size of the largest TLS record, and of the largest HTTP/2 frame that the server reads.
 	maxRecordBytes = 16 << 10
+	// freeHandshakeBytes is the input of a TLS handshake that has no charge. A browser sends about as much.
+	freeHandshakeBytes = 2 << 10
+	// handshakeFactor is the cost of each further byte. crypto/tls splits a ClientHello into growing lists of tiny items.
+	handshakeFactor = 64
+	// maxHandshakeBytes is the input beyond which a TLS handshake closes its connection. A browser that must repeat
+	// its ClientHello sends up to 5 KiB.
+	maxHandshakeBytes = 6 << 10
 )
 
 // maxFields is the number of header fields beyond which a request closes its connection, before net/http parses them.
@@ -65,10 +72,17 @@ type tlsMeter struct {
 }
 
 func (m tlsMeter) Read(p []byte) (int, error) {
-	n, err := m.Conn.Read(p[:min(len(p), freeBufferBytes)]) // small reads keep the buffer of crypto/tls small
-
 	c := m.owner
+	size := freeBufferBytes // small reads keep the buffer of crypto/tls small
+	if !c.secured {
+		size = 512 // the request that follows a handshake must not count as part of the handshake
+	}
+
+	n, err := m.Conn.Read(p[:min(len(p), size)])
 	c.encrypted += n
+	if !c.secured && !c.chargeHandshake() {
+		return 0, net.ErrClosed
+	}
 	if c.encrypted > maxRecordBytes+2*freeBufferBytes {
 		c.set(&c.buffers, max(c.buffers, 2*c.encrypted))
 	}
@@ -88,6 +102,8 @@ type conn struct {
 
 	// Only Read uses these fields.
 	encrypted int           // bytes that TLS has read since the last plaintext
+	secured   bool          // the TLS handshake has succeeded
+	handshake int           // the charge for the TLS handshake
 	buffers   int           // the charge for read buffers
 	opening   []byte        // the first bytes, up to the length of the preface
 	frames    *frameScanner // nil unless the connection is HTTP/2
@@ -113,7 +129,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.budget.mu.Unlock()
 	}
 
-	n, err := c.Conn.Read(p)
+	n, err := c.readPlaintext(p)
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
 		_, _ = io.WriteString(c.socket, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		c.socket.Close()
@@ -154,6 +170,36 @@ func (c *conn) Read(p []byte) (int, error) {
 		return 0, net.ErrClosed // TLS may have buffered more requests
 	}
 	return n, err
+}
+
+// readPlaintext first completes the TLS handshake, if there is one, and ends its charge.
+func (c *conn) readPlaintext(p []byte) (int, error) {
+	if secure, ok := c.Conn.(*tls.Conn); ok && !c.secured {
+		if err := secure.Handshake(); err != nil { //nolint:noctx // net/http has set a read deadline
+			return 0, err
+		}
+		c.secured = true
+		c.set(&c.handshake, 0)
+	}
+	return c.Conn.Read(p)
+}
+
+// chargeHandshake charges for the input of a TLS handshake before crypto/tls parses it. It returns false if c is closed.
+func (c *conn) chargeHandshake() bool {
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+
+	limit := maxHandshakeBytes
+	if c.network.pause != nil {
+		limit = freeBufferBytes // a handshake that waited would keep its buffers, even after the client has left
+	}
+	if c.encrypted > limit && !c.closed {
+		c.budget.evictLocked(c)
+	}
+	if c.encrypted > freeHandshakeBytes {
+		c.setLocked(&c.handshake, handshakeFactor*(c.encrypted-freeHandshakeBytes))
+	}
+	return !c.closed
 }
 
 func (c *conn) chargeFrame(kind byte, size int) {
