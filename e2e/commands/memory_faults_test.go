@@ -88,6 +88,8 @@ func attacks() map[string]string {
 		"HTTP1 250 fields":        "PUT " + write + host + strings.Join(lines[:250], filler[:240]),
 		"HTTP1 slow body":         "PUT " + write + host + "Cookie: " + filler + filler + "\r\nContent-Length: 16000\r\n\r\n" + filler,
 		"HTTP1 stream":            "GET " + watch + host + "Cookie: " + filler + "\r\n\r\n",
+		"HTTP1 false preface":     strings.Repeat("PRI * HTTP/2.0\r\nHost: localhost\r\nA: "+filler+filler+"\r\n\r\n", 2),
+		"HTTP2 large stream":      http2Attack(1, complete, "GET", watch, "expect", "100-continue,"+strings.Repeat("~", 60_000)),
 		"HTTP1 unread replies":    strings.Repeat("GET /openapi.json"+host+"\r\n", 200),
 		"HTTP2 many fields":       http2Attack(200, endHeaders|noWindow, "PUT", write, fields...),
 		"HTTP2 250 fields":        http2Attack(200, endHeaders|noWindow, "PUT", write, fields[:2*250]...),

@@ -40,6 +40,10 @@ const (
 // maxFields is the number of header fields beyond which a request closes its connection, before net/http parses them.
 const maxFields = 256
 
+// maxReadAhead limits one read of HTTP/1.1. The read that ends a request can include header fields of the next
+// request, and net/http parses those fields without a charge.
+const maxReadAhead = 1 << 10
+
 // listener returns connections that charge a Budget. It also terminates TLS, because a conn must see the plaintext.
 type listener struct {
 	net.Listener
@@ -127,6 +131,10 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.budget.mu.Lock()
 		c.awaitRoomLocked()
 		c.budget.mu.Unlock()
+	}
+
+	if c.frames == nil && !c.trusted {
+		p = p[:min(len(p), maxReadAhead)]
 	}
 
 	n, err := c.readPlaintext(p)

@@ -27,6 +27,10 @@ const (
 	pageFactor    = 8        // for each protobuf byte of a list's page; JSON can escape one byte as six
 )
 
+// maxIdleLineBytes is the longest request line after which an HTTP/1.1 connection stays open.
+// net/http keeps that line in memory until the next request.
+const maxIdleLineBytes = 16 << 10
+
 type (
 	connKey    struct{}
 	requestKey struct{}
@@ -80,6 +84,14 @@ func (r *request) Read(p []byte) (int, error) {
 func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+			if c.frames == nil && r.ProtoMajor != 1 {
+				// The HTTP/1.1 server accepts "PRI * HTTP/2.0". finish would wait for ever for the end of its stream.
+				panic(http.ErrAbortHandler) //nolint:forbidigo // net/http closes the connection
+			}
+			if r.ProtoMajor == 1 && len(r.Method)+len(r.RequestURI) > maxIdleLineBytes && !c.trusted {
+				w.Header().Set("Connection", "close")
+			}
+
 			account := c.start(r)
 			defer account.finish(w)
 
@@ -97,6 +109,9 @@ func estimate(r *http.Request) int {
 	size := requestBytes + int(min(r.ContentLength, maxRecordBytes)) // HTTP/2 allocates this buffer for the body's first byte
 	text := len(r.Method) + len(r.Host) + len(r.RequestURI)
 
+	if len(r.Trailer) > 0 {
+		size += headerBlockBytes // each name keeps the whole header Trailer in memory, which net/http has removed from r
+	}
 	for name := range r.Trailer {
 		size += fieldBytes
 		text += len(name)

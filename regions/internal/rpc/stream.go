@@ -19,6 +19,10 @@ import (
 // is shorter than the default --drain-timeout, so that such a stream cannot make a shutdown time out.
 const sendTimeout = 5 * time.Second
 
+// noTimeout is the write timeout between messages. If an HTTP/2 stream has no deadline when it closes, a later deadline
+// starts a timer that net/http never stops. That timer keeps the whole connection in memory.
+const noTimeout = 365 * 24 * time.Hour
+
 // errBadFrames replaces Connect's errors for a malformed request stream. Some of Connect's errors have the
 // code "internal", which would report the client's mistake as a failure of the node.
 var errBadFrames = &InvalidError{Field: "the body", Message: "must be exactly one framed message of at most 16 KiB"}
@@ -108,7 +112,7 @@ func (s timedStream) Send(message any) error {
 		return context.Canceled
 	}
 
-	_ = s.response.SetWriteDeadline(time.Time{})
+	_ = s.response.SetWriteDeadline(time.Now().Add(noTimeout))
 	return nil
 }
 
