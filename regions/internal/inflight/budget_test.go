@@ -58,3 +58,18 @@ func TestLongTLSHandshakeClosesConnection(t *testing.T) {
 	_, err := c.Read(make([]byte, 1))
 	require.ErrorIs(t, err, net.ErrClosed)
 }
+
+func TestLongWriteQueueStaysCharged(t *testing.T) {
+	t.Parallel()
+	const pingFrame = 6
+	c := &conn{Conn: remoteConn{}, budget: New(nil, nil)}
+	require.True(t, c.budget.admit(c))
+
+	c.writing.Store(true)
+	for range 1000 {
+		c.chargeFrame(pingFrame, 8)
+	}
+	c.set(&c.queued, 0)
+
+	require.Positive(t, c.held)
+}

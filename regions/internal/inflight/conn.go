@@ -22,6 +22,10 @@ const (
 	// freeBufferBytes is the size of the largest HTTP/2 frame or header that leaves no charge. A connection keeps its
 	// largest read buffers until it closes.
 	freeBufferBytes = 4 << 10
+	// freeKeptBytes is the size of an HTTP/2 connection's write buffers and queues that leaves no charge.
+	freeKeptBytes = 24 << 10
+	// streamQueueBytes is the cost of a stream's write queue, which its connection keeps for reuse.
+	streamQueueBytes = 160
 	// connBytes is the memory of an HTTP/2 connection without requests.
 	connBytes = 64 << 10
 	// writeBufferBytes is the size of the buffer in which net/http collects outgoing HTTP/2 frames.
@@ -118,6 +122,8 @@ type conn struct {
 	held    int           // the sum of all charges
 	pending int           // the charge for requests outside the handler
 	queued  int           // the charge for frames that arrived during a Write, until their answers are sent
+	kept    int           // the charge for write buffers and queues, see keepLocked
+	streams int           // the open HTTP/2 requests
 	fields  int           // the header lines of the current HTTP/1.1 request
 	evicted int           // what the connection held at its eviction, until Close
 	holder  *list.Element // in Budget.holders while held is not 0
@@ -234,6 +240,7 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	}
 	if c.writing.Load() { // net/http queues its answer, such as that to a PING, until the client reads
 		c.setLocked(&c.queued, c.queued+fieldBytes)
+		c.keepLocked(c.queued)
 	}
 
 	if kind != continuationFrame {
@@ -241,6 +248,13 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	}
 	c.message += min(size, maxRecordBytes)
 	c.setLocked(&c.buffers, max(c.buffers, 6*(c.message-freeBufferBytes))) // TLS, the frame reader and two HPACK decoders have buffers
+}
+
+// keepLocked charges for a write buffer or queue of HTTP/2 until the connection closes. net/http never shrinks them.
+func (c *conn) keepLocked(size int) {
+	if !c.trusted {
+		c.setLocked(&c.kept, max(c.kept, size-freeKeptBytes))
+	}
 }
 
 // throttle waits until extraFrameRate admits a frame. It charges for the whole connection meanwhile, because the client

@@ -145,6 +145,10 @@ func (c *conn) start(r *http.Request) *request {
 	c.setLocked(&c.pending, max(c.pending-headerBlockBytes, 0))
 	c.busy = r.ProtoMajor == 1
 	c.fields = 0
+	if r.ProtoMajor == 2 {
+		c.streams++
+		c.keepLocked(streamQueueBytes * c.streams)
+	}
 	return account
 }
 
@@ -153,9 +157,15 @@ func (r *request) finish(w http.ResponseWriter) {
 	//nolint:staticcheck // the request's context ends before the last write, but CloseNotify waits for the stream's end
 	if stream, ok := w.(http.CloseNotifier); ok && r.original.ProtoMajor == 2 {
 		closed := stream.CloseNotify()
+		buffers := 3 * valueBytes(w.Header()) // CORS repeats headers of the request
 		go func() {
 			<-closed
-			r.conn.set(&r.held, 0)
+
+			r.conn.budget.mu.Lock()
+			defer r.conn.budget.mu.Unlock()
+			r.conn.streams--
+			r.conn.keepLocked(buffers)
+			r.conn.setLocked(&r.held, 0)
 		}()
 		return
 	}
@@ -163,6 +173,15 @@ func (r *request) finish(w http.ResponseWriter) {
 	r.conn.budget.mu.Lock()
 	defer r.conn.budget.mu.Unlock()
 	r.conn.pending += r.held // setState releases the charge
+}
+
+func valueBytes(header http.Header) (size int) {
+	for _, values := range header {
+		for _, value := range values {
+			size += len(value)
+		}
+	}
+	return size
 }
 
 // setState runs the idle timer while the connection has no request. It also ends the charge of an HTTP/1.1 request.
