@@ -1349,7 +1349,7 @@ components:
                         $ref: '#/components/schemas/Change'
                     type: array
                 cursor:
-                    description: 'The position after this page: an opaque string of up to 4,096 URL-safe characters.'
+                    description: 'The position after this page: an opaque string of up to 5,000 URL-safe characters.'
                     type: string
                 more:
                     description: True if more changes are waiting. Otherwise the reader should sleep, for example for 500 ms.

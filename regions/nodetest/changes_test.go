@@ -43,7 +43,7 @@ func (n *node) getChanges(t *testing.T, query string) answer {
 // R27
 func TestListChangesConvertsRequestAndPage(t *testing.T) {
 	t.Parallel()
-	n, longest := startNode(t, "n1"), strings.Repeat("c", 4096)
+	n, longest := startNode(t, "n1"), strings.Repeat("c", 5000)
 	for query, want := range map[string]changes.Request{
 		"start=OLDEST":                             {Start: changes.Oldest, Last: 255, PageSize: 1000},
 		"start=NOW&slots=128-255&pageSize=256":     {Start: changes.Now, First: 128, Last: 255, PageSize: 256},
@@ -63,7 +63,7 @@ func TestListChangesConvertsRequestAndPage(t *testing.T) {
 func TestListChangesErrorNamesWhatToChange(t *testing.T) {
 	t.Parallel()
 	const onePosition, slots = "set exactly one of cursor, start and startTime", "slots must be a range within 0-255, such as 0-127"
-	n, cursor := startNode(t, "n1"), "cursor="+strings.Repeat("c", 4096)
+	n, cursor := startNode(t, "n1"), "cursor="+strings.Repeat("c", 5000)
 	for query, want := range map[string]string{
 		"":                        onePosition,
 		cursor + "&start=NOW":     onePosition,

@@ -210,7 +210,7 @@ func (s *snapshot) readChanges(ctx context.Context, ranges []logRange) ([]Change
 		changes = append(changes, c)
 
 		i := slot - int64(s.cursor.first)
-		s.cursor.positions[i] = position{offset + 1, attemptPrefix(attempt)}
+		s.cursor.positions[i].advance(attemptPrefix(attempt))
 		s.logs[i].ChangedAt.Time = c.Time
 	}))
 

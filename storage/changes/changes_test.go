@@ -313,7 +313,15 @@ func (db database) export(t *testing.T, between func()) map[[2]string]string {
 	return reactions
 }
 
-func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
+func (db database) aroundExport(t *testing.T, export func()) (Page, error) {
+	t.Helper()
+	return AroundExport(t.Context(), db.store.DB, func() error {
+		export()
+		return nil
+	})
+}
+
+func TestExportAndCursorGiveExactCopy(t *testing.T) { // R27
 	t.Parallel()
 	db := newDatabase(t)
 	random := storagetest.RandomSets(10, 100)
@@ -335,13 +343,10 @@ func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
 		return req
 	}
 	write(1500)
-	// Backdate the changes so far. The consumer of the log then skips them, and must get these reactions from the
-	// export.
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = changed_at - INTERVAL '1 hour'")
 	stop := storagetest.Load(t, db.store, 4, 5*time.Millisecond, random)
-	began := db.now(t)
-	reactions = db.export(t, func() { write(100) })
-	req := follow(since(began.Add(-time.Minute)))
+	exported, err := db.aroundExport(t, func() { reactions = db.export(t, func() { write(100) }) })
+	require.NoError(t, err)
+	req := follow(after(exported))
 	stop()
 	follow(req)
 	require.Equal(t, db.export(t, func() {}), reactions)

@@ -13,8 +13,8 @@ import (
 const (
 	cursorFormat = 1
 	// maxCursorLength limits an encoded cursor, in bytes. A cursor fits even if every slot's log offset is near
-	// 2^49.
-	maxCursorLength = 4096
+	// 2^42, and nearly 2^28 changes of every slot were committed during an export.
+	maxCursorLength = 5000
 	// maxMicros is the end of the year 9999, in microseconds. The API cannot return a later time.
 	maxMicros = 253402300800e6 - 1
 )
@@ -30,8 +30,22 @@ type cursor struct {
 
 // position is a consumer's place in one slot's log.
 type position struct {
-	next    int64  // the offset of the first unread change
-	attempt uint32 // the first 4 bytes of the attempt_id at offset next-1, to detect a restore; 0 if unknown
+	next     int64  // the offset of the first unread change
+	exported int64  // the number of unread changes whose effects the consumer may have from an export
+	attempt  uint32 // the first 4 bytes of the attempt_id at lastSeen, to detect a restore; 0 if unknown
+}
+
+// lastSeen returns the offset of the newest change that the consumer's data may include.
+func (p position) lastSeen() int64 { return p.next - 1 + p.exported }
+
+// advance moves past one change, whose attempt_id starts with attempt.
+func (p *position) advance(attempt uint32) {
+	p.next++
+	if p.exported > 0 {
+		p.exported--
+	} else {
+		p.attempt = attempt
+	}
 }
 
 // encode returns the cursor in URL-safe base64. A checksum at the end reveals accidental damage.
@@ -43,7 +57,9 @@ func (c *cursor) encode() string {
 		b = binary.AppendUvarint(b, uint64(t.UnixMicro()))
 	}
 	for _, p := range c.positions {
-		b = binary.BigEndian.AppendUint32(binary.AppendUvarint(b, uint64(p.next)), p.attempt)
+		b = binary.AppendUvarint(b, uint64(p.next))
+		b = binary.AppendUvarint(b, uint64(p.exported))
+		b = binary.BigEndian.AppendUint32(b, p.attempt)
 	}
 
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
@@ -73,11 +89,12 @@ func decodeCursor(text string) (*cursor, error) {
 		*t = time.UnixMicro(number(maxMicros))
 	}
 	for i := range c.positions {
-		next := number(math.MaxInt64)
+		next := number(math.MaxInt64 / 2) // the sum of both numbers must not overflow
+		exported := number(math.MaxInt64 / 2)
 		if next < 1 || len(b) < 4 {
 			return nil, storage.ErrInvalidCursor
 		}
-		c.positions[i] = position{next, binary.BigEndian.Uint32(b)}
+		c.positions[i] = position{next, exported, binary.BigEndian.Uint32(b)}
 		b = b[4:]
 	}
 

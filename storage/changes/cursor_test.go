@@ -16,12 +16,12 @@ import (
 
 func sampleCursor(first storage.Slot, slots int, next int64) *cursor {
 	at := time.UnixMicro(1_800_000_000_123_456)
-	return &cursor{at, at.Add(time.Second), at.Add(time.Hour), first, slices.Repeat([]position{{next, 0xfeedbeef}}, slots)}
+	return &cursor{at, at.Add(time.Second), at.Add(time.Hour), first, slices.Repeat([]position{{next, 1<<28 - 1, 0xfeedbeef}}, slots)}
 }
 
 func TestCursorDecoding(t *testing.T) {
 	t.Parallel()
-	for _, c := range []*cursor{sampleCursor(255, 1, math.MaxInt64), sampleCursor(0, 256, 1<<49-1)} {
+	for _, c := range []*cursor{sampleCursor(255, 1, math.MaxInt64/2), sampleCursor(0, 256, 1<<42-1)} {
 		got, err := decodeCursor(c.encode())
 		require.NoError(t, err)
 		require.Equal(t, c, got)
@@ -41,7 +41,7 @@ func TestCursorDecoding(t *testing.T) {
 
 // R27: the test adds a correct checksum to each fuzzed cursor, because a hostile client could compute one too.
 func FuzzDecodeCursor(f *testing.F) {
-	for _, c := range []*cursor{sampleCursor(255, 1, 1), sampleCursor(3, 4, math.MaxInt64)} {
+	for _, c := range []*cursor{sampleCursor(255, 1, 1), sampleCursor(3, 4, math.MaxInt64/2)} {
 		b, err := base64.RawURLEncoding.DecodeString(c.encode())
 		require.NoError(f, err)
 		f.Add(b[:len(b)-crc32.Size])

@@ -46,8 +46,13 @@ func checkRestores(t *testing.T, db database, backup backupFunc) {
 	unaffected := map[string]Page{"read the backup's change": db.page(t, from(Oldest))}
 	db.sweep(t, time.Microsecond)
 	unaffected["started after a sweep that the restore undoes"] = db.page(t, from(Oldest))
-	db.changeBob(t, 2)
-	affected := map[string]Page{"read the lost changes": db.page(t, from(Oldest)), "started after the lost changes": db.page(t, from(Now))}
+	exported, err := db.aroundExport(t, func() { db.changeBob(t, 2) })
+	require.NoError(t, err)
+	affected := map[string]Page{
+		"read the lost changes":          db.page(t, from(Oldest)),
+		"started after the lost changes": db.page(t, from(Now)),
+		"exported the lost changes":      exported,
+	}
 	restore()
 
 	// New writes reuse the log offsets of the lost changes. Check the cursors before, during and after that reuse.
@@ -69,4 +74,11 @@ func TestRestoreRewindsOnlyCursorsPastLostChanges(t *testing.T) { // R27, R46
 	t.Parallel()
 	db := newDatabase(t)
 	checkRestores(t, db, db.copyTables)
+
+	truncate := func() { storagetest.Exec(t, db.conn, "TRUNCATE counter_shards") } // changes the database's identity
+	for _, restore := range []func(){db.copyTables(t), truncate} {
+		db.changeBob(t, 1)
+		_, err := db.aroundExport(t, restore)
+		require.ErrorIs(t, err, errRestored)
+	}
 }

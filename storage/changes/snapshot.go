@@ -33,8 +33,8 @@ type snapshot struct {
 type slotLog struct {
 	Start, Head int64
 	SweptAt     pgtype.Timestamptz // the changed_at of the newest deleted change
-	// Attempt and ChangedAt are the attempt_id and changed_at of the log entry just before the consumer's next
-	// offset. They are NULL if the log does not hold that entry.
+	// Attempt and ChangedAt are the attempt_id and changed_at of the last change that the consumer has seen.
+	// They are NULL if the log does not hold that change.
 	Attempt   pgtype.UUID
 	ChangedAt pgtype.Timestamptz
 }
@@ -61,15 +61,15 @@ func (s *snapshot) open(ctx context.Context) error {
 	return nil
 }
 
-// readLogs fills s.logs. For each slot it reads the change log's range of offsets, and the entry just before the
-// cursor.
+// readLogs fills s.logs. For each slot it reads the change log's range of offsets, and the last change that the
+// consumer has seen.
 func (s *snapshot) readLogs(ctx context.Context) error {
 	c := s.cursor
 	slots := storage.AllSlots()[c.first:][:len(c.positions)]
-	lastRead := sqldb.Column(c.positions, func(p position) int64 { return p.next - 1 })
+	lastSeen := sqldb.Column(c.positions, position.lastSeen)
 
 	s.logs = s.logs[:0]
-	s.tx.Queue("changes_read_logs", slots, lastRead).Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))
+	s.tx.Queue("changes_read_logs", slots, lastSeen).Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))
 	if err := s.tx.Flush(ctx); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *snapshot) readLogs(ctx context.Context) error {
 		return missingRows("slots")
 	}
 	for i, log := range s.logs {
-		if next := c.positions[i].next; log.Start < next && next <= log.Head && !log.Attempt.Valid {
+		if log.Start <= lastSeen[i] && lastSeen[i] < log.Head && !log.Attempt.Valid {
 			return missingRows("changes")
 		}
 	}
@@ -86,7 +86,7 @@ func (s *snapshot) readLogs(ctx context.Context) error {
 }
 
 // check verifies that the consumer can continue from its cursor. It returns CursorRewoundError if a restore has lost
-// a change before the cursor. Otherwise it returns CursorExpiredError if retention has deleted an unread change. It
+// a change that the consumer has seen. Otherwise it returns CursorExpiredError if retention has deleted an unread change. It
 // also fills in the cursor's missing attempt ids, by which later calls detect a restore.
 func (s *snapshot) check() (err error) {
 	for i, log := range s.logs {
@@ -96,7 +96,7 @@ func (s *snapshot) check() (err error) {
 		}
 
 		switch {
-		case p.next > log.Head, guard.CursorAttempt && log.Attempt.Valid && p.attempt != attemptPrefix(log.Attempt):
+		case p.lastSeen() >= log.Head, guard.CursorAttempt && log.Attempt.Valid && p.attempt != attemptPrefix(log.Attempt):
 			return &storage.CursorRewoundError{AsOf: s.cursor.asOf}
 		case p.next < log.Start && err == nil:
 			err = &storage.CursorExpiredError{Oldest: s.completeFrom()}

@@ -230,7 +230,7 @@ type ListChangesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The changes of one video and user are in order. Other changes have no order.
 	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// The position after this page: an opaque string of up to 4,096 URL-safe characters.
+	// The position after this page: an opaque string of up to 5,000 URL-safe characters.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// True if more changes are waiting. Otherwise the reader should sleep, for example for 500 ms.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`

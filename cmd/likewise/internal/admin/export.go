@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"likewise/cmd/likewise/internal/cli"
+	"likewise/storage/changes"
 	"likewise/storage/sqlstore"
 	"likewise/storage/transfer"
 )
@@ -25,7 +26,8 @@ type exportFlags struct {
 // Help implements kong.HelpProvider.
 func (*Export) Help() string {
 	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that
-"likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of the read role are enough.
+"likewise import" reads. Nodes keep serving, so the export is not a snapshot. To make a copy exact, give the cursor on
+standard error to "likewise changes --from". The rights of the read role are enough.
 
 Example:
   likewise export > reactions.csv`
@@ -39,9 +41,16 @@ func (c *Export) Run(ctx context.Context, std cli.Streams) error {
 		})
 	}
 
-	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
-		return transfer.ExportAll(ctx, store, std.Out, c.Format, progress)
+	var page changes.Page
+	err := c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) (err error) {
+		page, err = changes.AroundExport(ctx, store.DB, func() error { return transfer.ExportAll(ctx, store, std.Out, c.Format, progress) })
+		return err
 	})
+	if err == nil {
+		fmt.Fprintln(std.Err, "cursor:", page.Cursor)
+	}
+
+	return err
 }
 
 // linesPerUpdate is how many exported lines move the progress bar once. Moving the bar costs more than writing a line.

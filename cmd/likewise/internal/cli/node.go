@@ -240,7 +240,8 @@ func describeDetails(failed *connect.Error) string {
 		case *likewisev1.CursorExpired:
 			fmt.Fprintf(&text, "; --from %s gives the changes that remain", m.GetOldestTime().AsTime().Format(time.RFC3339Nano))
 		case *likewisev1.CursorRewound:
-			fmt.Fprintf(&text, "; continue with --from %s", m.GetAsOf().AsTime().Format(time.RFC3339Nano))
+			fmt.Fprintf(&text, "; build your copy again, or without a copy continue with --from %s",
+				m.GetAsOf().AsTime().Format(time.RFC3339Nano))
 		case *likewisev1.RetryAfter: // the message already advises a retry
 			notes = append(notes, fmt.Sprint("wait ", m.GetDelay().AsDuration()))
 		}

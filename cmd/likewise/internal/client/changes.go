@@ -15,7 +15,7 @@ import (
 
 // Changes is the command "changes".
 type Changes struct {
-	From   string `default:"oldest" placeholder:"START" help:"Start at now, oldest, an age such as 1h, or an RFC 3339 time. An age or a time may add a few earlier changes."`
+	From   string `default:"oldest" placeholder:"START" help:"Start at now, oldest, an age such as 1h, an RFC 3339 time, or an export's cursor. An age or a time may add a few earlier changes."`
 	Follow bool   `help:"Wait for new changes, and retry while the node is unreachable."`
 	relay.StreamFlags
 }

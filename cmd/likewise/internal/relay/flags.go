@@ -89,8 +89,13 @@ func parseStart(from, slots string) (Position, error) {
 		start.Time = time.Now().Add(-age)
 	case timeErr == nil:
 		start.Time = at
+	case len(from) < 100: // an export's cursor is much longer
+		return start, cli.Usagef("--from: want now, oldest, an age such as 48h, a time such as 2026-12-01T00:00:00Z, "+
+			"or an export's cursor, have %q", from)
+	case start.Slots != "0-255":
+		return start, cli.Usagef("--slots: an export's cursor covers all slots")
 	default:
-		return start, cli.Usagef("--from: want now, oldest, an age such as 48h, or a time such as 2026-12-01T00:00:00Z, have %q", from)
+		start.Cursor = from
 	}
 
 	return start, nil

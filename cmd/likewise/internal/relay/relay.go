@@ -15,6 +15,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	likewisev1 "likewise/proto/likewise/v1"
 )
 
 // Relay delivers the changes of a reader, and keeps the reader's position in a cursor file.
@@ -89,7 +91,7 @@ func (r *Relay) Run(ctx context.Context, target Target) error {
 
 // relayPage saves the position also after an empty page. Otherwise an idle relay would restart with an expired cursor.
 func (r *Relay) relayPage(ctx context.Context, target Target) error {
-	fromOldest := r.reader.Position.Time.IsZero()
+	fromOldest := r.reader.Position.request().GetStart() == likewisev1.Start_OLDEST
 	events, err := r.nextEvents(ctx)
 	if err != nil {
 		return err
