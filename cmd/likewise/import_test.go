@@ -52,7 +52,7 @@ func TestImportReadsRealExportsWithFlagsAlone(t *testing.T) {
 		{"Excel UTF-16", "", "user_id\tvideo_id\treaction\r\nZoë\t@\tLike\r\nZoe\t@\tDislike\r\n", 1, 1},
 		{"MovieLens", "--columns video_id=movieId --like 4,4.5,5 --dislike 0.5,1", "userId,movieId,rating,timestamp\n7,@,4.5,1260759144\n8,@,4.0,1260759144\n9,@,3.0,1260759144\n10,@,1.0,1260759144\n", 2, 1},
 		{"MovieLens 1M", "--columns user_id=1,video_id=2,reaction=3,created_at=4 --like 4,5", "1::@::5::978300760\n2::@::1::978302109\n", 1, 0},
-		{"pandas", "--like 1 --dislike=-1", ",user_id,item_id,rating,timestamp\n0,1,@,1.0,1714564800.5\n1,2,@,-1.0,\n", 1, 1},
+		{"pandas", "--like 1 --dislike -1 --none 0,-2", ",user_id,item_id,rating,timestamp\n0,1,@,1.0,1714564800.5\n1,2,@,-1.0,\n", 1, 1},
 		{"edge list", "--columns user_id=1,video_id=2 --delimiter > --first-line header", "from>to\nann>@\nbob>@\n", 2, 0},
 		{"mongoexport", "", `{"_id":{"$oid":"66"},"userId":"ann","videoId":"@","createdAt":"2024-05-01T12:00:00.000Z"}`, 1, 0},
 	} {

@@ -92,9 +92,13 @@ func unreadable(start string) string {
 	for _, kind := range [][2]string{
 		{`^$`, "it is empty"},
 		{`^PK\x03\x04`, "it is a ZIP archive or a spreadsheet: unpack it, or save it as CSV"},
+		{`^PGDMP`, "it is an archive of pg_dump: load it with pg_restore, and export the table with psql --csv"},
+		{`^SQLite format`, "it is an SQLite database: export the table with sqlite3 -csv -header"},
 		{`^.*\x00`, "it is compressed, binary, or UTF-16 without a byte order mark: unpack it, or export it as CSV in UTF-8"},
 		{`^\[\s*[{\]]`, "it is a JSON array: convert it to JSON lines with jq -c '.[]'"},
-		{`^(--\s|/\*|INSERT INTO |PRAGMA )`, "it is an SQL dump: export the table as CSV"},
+		{`^<(\?xml|.*>\s*(\n|$))`, "it is XML or HTML: convert its rows to CSV, for example with xmlstarlet sel"},
+		{`^COPY .* FROM stdin`, "it is a COPY block of pg_dump: load it with psql, and export the table with psql --csv"},
+		{`^(--\s|/\*|(INSERT INTO|PRAGMA|SET|CREATE|DROP) |BEGIN[ ;])`, "it is an SQL dump: load it, and export the table as CSV"},
 		{`^(.*\n)?[-+ ]*---[-+ ]*\r?\n`, "it is a table padded for the screen: use psql --csv, mysql --batch or sqlite3 -csv"},
 	} {
 		if regexp.MustCompile(kind[0]).MatchString(start) {

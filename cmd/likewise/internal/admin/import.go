@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"bufio"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +22,7 @@ import (
 
 // Import is the command "import".
 type Import struct {
-	File string `arg:"" help:"Read this file: CSV, tab-separated text or JSON lines. - is standard input."`
+	File string `arg:"" help:"Read this file: CSV, tab-separated text or JSON lines, plain or in gzip. - is standard input."`
 
 	Totals    bool `help:"Read video_id, likes and dislikes, and store these totals as reactions of made-up users."`
 	DryRun    bool `help:"Store nothing. Show the first lines as they were understood, and what would change."`
@@ -77,7 +79,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 
 	file, size, err := openSeekable(c.File)
 	if err != nil {
-		return cli.WithStatus(cli.StatusUsage, err)
+		return cli.Usagef("cannot read the file: %w", err)
 	}
 	defer file.Close()
 
@@ -192,23 +194,36 @@ func runStore(ctx context.Context, database *cli.DatabaseFlags) (_ *sqlstore.Sto
 	}, nil
 }
 
-// openSeekable is like openInput, but copies a pipe to a temporary file, because an import reads its input more than once.
+// openSeekable is like openInput, but copies a pipe, or the content of a gzip file, to a temporary file.
+// An import reads its input more than once.
 func openSeekable(name string) (file *os.File, size int64, err error) {
 	input, err := openInput(name)
 	if err != nil {
 		return nil, 0, err
 	}
-	if info, err := input.Stat(); err == nil && info.Mode().IsRegular() {
+
+	buffered := bufio.NewReader(input)
+	magic, _ := buffered.Peek(2) // a later read reports the error
+	compressed := string(magic) == "\x1f\x8b"
+
+	if info, err := input.Stat(); err == nil && info.Mode().IsRegular() && !compressed {
 		return input, info.Size(), nil
 	}
 	defer input.Close()
+
+	var content io.Reader = buffered
+	if compressed {
+		if content, err = gzip.NewReader(buffered); err != nil {
+			return nil, 0, err
+		}
+	}
 
 	if file, err = os.CreateTemp("", "likewise-import-"); err != nil {
 		return nil, 0, err
 	}
 	os.Remove(file.Name()) // the open file stays readable, and a killed import leaves no file behind
 
-	if size, err = io.Copy(file, input); err != nil {
+	if size, err = io.Copy(file, content); err != nil {
 		file.Close()
 	}
 

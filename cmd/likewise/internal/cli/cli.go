@@ -64,6 +64,7 @@ func NewParser(grammar any, options ...kong.Option) (*kong.Kong, error) {
 		kong.ValueFormatter(describeValue),
 		kong.PostBuild(bindVariables),
 		kong.PostBuild(ignoreCaseOfEnums),
+		kong.PostBuild(acceptNegativeValues),
 		kong.WithBeforeResolve(loadSettings),
 	)...)
 }
@@ -101,6 +102,25 @@ func ignoreCaseOfEnums(parser *kong.Kong) error {
 				}
 
 				return nil
+			})
+		}
+
+		return next(nil)
+	})
+}
+
+// acceptNegativeValues lets a flag take a value such as -1 or 0,-1. kong would read -1 as another flag.
+func acceptNegativeValues(parser *kong.Kong) error {
+	negative := regexp.MustCompile(`^([^-].*,)?-\d`)
+
+	return kong.Visit(parser.Model, func(node kong.Visitable, next kong.Next) error {
+		if flag, ok := node.(*kong.Flag); ok && !flag.IsBool() {
+			mapper := flag.Mapper
+			flag.Mapper = kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
+				if negative.MatchString(ctx.Scan.Peek().String()) {
+					ctx.Scan.PushTyped(ctx.Scan.Pop().Value, kong.FlagValueToken)
+				}
+				return mapper.Decode(ctx, target)
 			})
 		}
 
