@@ -20,7 +20,7 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
 	c := singleNode(t, "--counts-refresh", "50m", "--counts-max-age", "60m", "--counts-max-stale", "60m")
 	node, ann := c.Nodes()[0], token(t, "ann")
-	requireShown := func(ownReaction likewisev1.Reaction, counts string) {
+	requireShown := func(ownReaction likewisev1.Reaction, counts string) *likewisev1.CountsOutcome {
 		t.Helper()
 		body, header := requireHTTP(t, http.StatusOK, ann, "GET "+node.Addr()+"/v1/reaction-counts:batchGet?videoIds=dog&videoIds=cat&ownReaction=true")
 		require.Equal(t, "private, no-store", header.Get("Cache-Control"))
@@ -29,6 +29,7 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 		cat := reply.GetOutcomes()[1]
 		require.Equal(t, ownReaction, cat.GetOwnReaction().GetReaction())
 		require.Equal(t, counts, formatCounts(cat.GetCounts()))
+		return cat
 	}
 
 	// The test writes directly to the database, not through the node, so the node's count cache stays stale.
@@ -44,8 +45,17 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	require.NoError(t, projection.SetMode(t.Context(), store.DB, projection.Async, func(int) {}))
 	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
 	storagetest.Write(t, store, "cat", "ann", storage.Dislike)
-	requireShown(dislike, "1:1")
+	require.False(t, requireShown(dislike, "1:1").GetCountsMayLackOwnReaction())
 
 	cl, getCounts := apiclient.GRPC(t), &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
 	require.Equal(t, "1:1", formatCounts(mustSend[*likewisev1.GetCountsResponse](t, cl, node, apiclient.NewRequest(ann, getCounts)).GetCounts()))
+
+	// Move Ann's dislike beyond the part of the change log that a read searches. She then gets the cached counts.
+	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "UPDATE changes SET log_offset = log_offset + 65536 WHERE next = 2")
+	require.True(t, requireShown(dislike, "0:0").GetCountsMayLackOwnReaction())
+
+	getCat := "GET " + node.Addr() + "/v1/videos/cat/reaction-counts?ownReaction=true"
+	body, _ := requireHTTP(t, http.StatusOK, ann, getCat)
+	require.Contains(t, body, "countsMayLackOwnReaction")
+	requireHTTP(t, http.StatusServiceUnavailable, ann, getCat+"&maxStaleness=3000s")
 }

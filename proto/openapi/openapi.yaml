@@ -590,7 +590,7 @@ paths:
                   schema:
                     maxLength: 64
                     type: string
-                - description: If true, the response also has the caller's reaction, and the counts include that reaction. The call then needs a user's token, and HTTP caches do not store the response.
+                - description: If true, the response also has the caller's reaction, and the counts include that reaction unless the response sets counts_may_lack_own_reaction. The call then needs a user's token, and HTTP caches do not store the response.
                   in: query
                   name: ownReaction
                   schema:
@@ -1199,6 +1199,9 @@ components:
             properties:
                 counts:
                     $ref: '#/components/schemas/Counts'
+                countsMayLackOwnReaction:
+                    description: See GetCountsResponse.counts_may_lack_own_reaction.
+                    type: boolean
                 error:
                     $ref: '#/components/schemas/ItemError'
                 ownReaction:
@@ -1294,6 +1297,9 @@ components:
             properties:
                 counts:
                     $ref: '#/components/schemas/Counts'
+                countsMayLackOwnReaction:
+                    description: True if the counts may lack own_reaction, and may include an earlier reaction of the caller instead; otherwise absent. That happens while asynchronous counting is far behind. A request with max_staleness or consistency_token then fails with UNAVAILABLE.
+                    type: boolean
                 ownReaction:
                     allOf:
                         - $ref: '#/components/schemas/ReactionState'

@@ -3,6 +3,7 @@ package projection
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -111,6 +112,20 @@ func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
 	write("ann", storage.None, 1, 0)
 	write("ann", storage.Like, 2, 0)
 	write("bob", storage.None, 0, 1)
+}
+
+// R15, R32: twelve pages of 100 videos share one statement.
+func TestPageSearchKeepsItsMinimumInLargeStatement(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	slot := storagetest.Set("cat", "ann", storage.Like).Slot
+	db.addBacklog(t, slot, slot, 654)
+	written := storagetest.Write(t, db.store, "cat", "ann", storage.Like)
+
+	keys := slices.Repeat([]storage.Key{{Slot: slot, Video: "cat"}}, 1200)
+	own, err := db.store.GetWithCounts(t.Context(), "ann", keys, slices.Repeat([]time.Time{written.CommittedAt}, len(keys)), storage.Primary)
+	require.NoError(t, err)
+	require.NotNil(t, own[0].Counts)
 }
 
 // R32

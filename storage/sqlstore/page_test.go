@@ -53,3 +53,21 @@ func TestPageIncludesOwnReactionWhileCounterShardsAreLocked(t *testing.T) {
 	require.NoError(t, projection.SetMode(t.Context(), s.DB, projection.Async, func(int) {}))
 	requirePage(storage.Tally{Likes: 1, Dislikes: 1}, storage.None, storage.Dislike)
 }
+
+// R15: an import or a merge stores an old time, but cached counts from before the write still lack the reaction.
+func TestPageIncludesBackdatedReaction(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Store(t)
+	asOf := time.Now()
+
+	for i, reaction := range []storage.Reaction{storage.Like, storage.Dislike} { // an insert, and an update
+		imported := set("cat", "ann", reaction)
+		imported.ImportedTime = asOf.AddDate(-1, 0, i)
+		requireSetAll(t, s, imported)
+
+		got, err := readPage(t.Context(), s, "ann", asOf, storage.Primary)
+		require.NoError(t, err)
+		require.True(t, got.Recent)
+		require.Equal(t, storage.Transition(storage.None, reaction), got.Counts.Tally)
+	}
+}

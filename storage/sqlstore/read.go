@@ -63,7 +63,7 @@ func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos
 	return counts, nil
 }
 
-// maxCommitDelay bounds the time from a reaction's updated_at to the commit of its transaction.
+// maxCommitDelay bounds the time from the start of a write's transaction to its commit.
 const maxCommitDelay = 10 * time.Second
 
 // GetWithCounts reads a user's reactions from the primary, in the order of keys. It also returns counts for each video
@@ -85,7 +85,7 @@ func (s *Store) GetWithCounts(
 	var recent []int // indexes of the reactions that the cached counts may lack
 	for i, row := range rows {
 		own[i].State = row.State
-		if !asOf[i].IsZero() && row.updatedAt.Add(maxCommitDelay).After(asOf[i]) {
+		if !asOf[i].IsZero() && row.writtenAt.Add(maxCommitDelay).After(asOf[i]) {
 			recent = append(recent, i)
 		}
 	}
@@ -147,10 +147,10 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
 
 		var row storage.VideoReaction
-		var updatedAt pgtype.Timestamptz
+		var writtenAt pgtype.Timestamptz
 		var position int
-		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
-			all[position-1] = reactionRow{VideoReaction: row, updatedAt: updatedAt.Time}
+		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &writtenAt, &position}, func() {
+			all[position-1] = reactionRow{VideoReaction: row, writtenAt: writtenAt.Time}
 		})
 
 		_, err := s.DB.Primary.Query(ctx, s.DB.Reads, scan, s.DB.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
@@ -175,10 +175,14 @@ func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]r
 	return sqldb.Collect(ctx, s.DB.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
 }
 
+// minPageSearch is the least number of change log entries that a query may search for each key. A page of 100 videos,
+// which is the largest, gets this limit when it is alone. Other callers that share its query cannot lower the limit.
+const minPageSearch = txn.MaxReplySearch / 100
+
 // withSearchLimit returns the parameters of read_reactions_with_counts: the keys, and the maximum number of change log
 // entries that the query searches for each key.
 func (k reactionKeys) withSearchLimit() []any {
-	return []any{k.slots, k.videos, k.users, txn.MaxReplySearch / len(k.slots)}
+	return []any{k.slots, k.videos, k.users, max(minPageSearch, txn.MaxReplySearch/len(k.slots))}
 }
 
 // scanWithCounts scans a row of the statement read_reactions_with_counts, and subtracts clockUncertainty from its as-of.

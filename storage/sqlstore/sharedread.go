@@ -30,8 +30,9 @@ type reactionKeys struct {
 // reactionRow is the result of a statement for one key.
 type reactionRow struct {
 	storage.VideoReaction
-	// updatedAt is when the reaction last changed, or zero if it has no row. Only queryReactions sets it.
-	updatedAt time.Time
+	// writtenAt is the start of the transaction that last wrote the reaction, or zero if the reaction has no row. Only
+	// queryReactions sets it.
+	writtenAt time.Time
 	// counts holds the video's counts, including this reaction. It is nil if the query read no counts, or could not
 	// tell whether the stored counts already include the reaction.
 	counts *storage.Counts

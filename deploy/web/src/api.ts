@@ -17,6 +17,7 @@ export interface Outcome {
   videoId: string;
   counts?: WireCounts;
   ownReaction?: { reaction: string };
+  countsMayLackOwnReaction?: boolean;
   error?: { code: string };
 }
 

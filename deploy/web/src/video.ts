@@ -164,14 +164,19 @@ export class VideoState implements Video {
       if (generation !== this.#generation || !this.watched) return true;
       if (outcome?.counts) {
         this.#confirmed = (outcome.ownReaction?.reaction.toLowerCase() ?? 'none') as Reaction;
-        this.#adopt(outcome.counts, outcome.counts.asOf);
+        this.#stale = !!outcome.countsMayLackOwnReaction;
+        if (this.#stale) this.#disabled = !!outcome.counts.disabled;
+        else this.#adopt(outcome.counts, outcome.counts.asOf);
         this.#live ??= outcome.counts;
-        this.#stale = this.#deleted = false;
+        this.#deleted = false;
         if (this.#confirmed !== 'none' && this.api.tokens.visitor.isUndoDue(this.id)) void this.#finishUndo();
       } else {
         this.#deleted ||= outcome?.error?.code === 'not_found';
-        // Reactions need the primary, but counts do not. Show live counts until a read succeeds.
-        if (++failures >= maxAttempts && sortable(this.#live?.asOf) > this.#includedAfter) this.#others = undefined;
+      }
+      if (this.#stale) {
+        // The primary is down, or counting is far behind. Show live counts until a read tells the user's share.
+        failures++;
+        if (failures >= maxAttempts && sortable(this.#live?.asOf) > this.#includedAfter) this.#others = undefined;
       }
       this.#update();
       return !this.#stale || this.#deleted;

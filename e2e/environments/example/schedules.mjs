@@ -66,6 +66,7 @@ class Server {
   handle(url, body) {
     if (url.includes('ownReaction')) {
       const result = { counts: this.counts(), ownReaction: { reaction: this.current.reaction.toUpperCase() } };
+      if (this.fails()) Object.assign(result, { counts: this.counts(now - 60_000), countsMayLackOwnReaction: true });
       return { outcomes: [{ videoId: 'cat', ...(this.fails() ? { error: { code: 'unavailable' } } : result) }] };
     }
     if (!body) return this.cached();

@@ -1235,8 +1235,9 @@ type GetCountsRequest struct {
 	// If set, the counts include the write that returned this token. If the node cannot read such
 	// counts, the call fails with UNAVAILABLE. A malformed token fails with INVALID_ARGUMENT.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	// If true, the response also has the caller's reaction, and the counts include that reaction. The
-	// call then needs a user's token, and HTTP caches do not store the response.
+	// If true, the response also has the caller's reaction, and the counts include that reaction
+	// unless the response sets counts_may_lack_own_reaction. The call then needs a user's token, and
+	// HTTP caches do not store the response.
 	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1305,9 +1306,13 @@ type GetCountsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Counts *Counts                `protobuf:"bytes,1,opt,name=counts,proto3" json:"counts,omitempty"`
 	// The caller's reaction. It is present only if the request set own_reaction.
-	OwnReaction   *ReactionState `protobuf:"bytes,2,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OwnReaction *ReactionState `protobuf:"bytes,2,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	// True if the counts may lack own_reaction, and may include an earlier reaction of the caller
+	// instead; otherwise absent. That happens while asynchronous counting is far behind. A request
+	// with max_staleness or consistency_token then fails with UNAVAILABLE.
+	CountsMayLackOwnReaction *bool `protobuf:"varint,3,opt,name=counts_may_lack_own_reaction,json=countsMayLackOwnReaction,proto3,oneof" json:"counts_may_lack_own_reaction,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *GetCountsResponse) Reset() {
@@ -1352,6 +1357,13 @@ func (x *GetCountsResponse) GetOwnReaction() *ReactionState {
 		return x.OwnReaction
 	}
 	return nil
+}
+
+func (x *GetCountsResponse) GetCountsMayLackOwnReaction() bool {
+	if x != nil && x.CountsMayLackOwnReaction != nil {
+		return *x.CountsMayLackOwnReaction
+	}
+	return false
 }
 
 // BatchGetCountsRequest names videos, and optionally how fresh their counts must be.
@@ -1496,9 +1508,11 @@ type CountsOutcome struct {
 	Outcome isCountsOutcome_Outcome `protobuf_oneof:"outcome"`
 	// The caller's reaction. It is present only if the request set own_reaction and the outcome is
 	// not an error.
-	OwnReaction   *ReactionState `protobuf:"bytes,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OwnReaction *ReactionState `protobuf:"bytes,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	// See GetCountsResponse.counts_may_lack_own_reaction.
+	CountsMayLackOwnReaction *bool `protobuf:"varint,5,opt,name=counts_may_lack_own_reaction,json=countsMayLackOwnReaction,proto3,oneof" json:"counts_may_lack_own_reaction,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *CountsOutcome) Reset() {
@@ -1568,6 +1582,13 @@ func (x *CountsOutcome) GetOwnReaction() *ReactionState {
 		return x.OwnReaction
 	}
 	return nil
+}
+
+func (x *CountsOutcome) GetCountsMayLackOwnReaction() bool {
+	if x != nil && x.CountsMayLackOwnReaction != nil {
+		return *x.CountsMayLackOwnReaction
+	}
+	return false
 }
 
 type isCountsOutcome_Outcome interface {
@@ -2596,10 +2617,12 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
-	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x7f\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\xe5\x01\n" +
 	"\x11GetCountsResponse\x12+\n" +
 	"\x06counts\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x12=\n" +
-	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\"\xcf\x03\n" +
+	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\x12C\n" +
+	"\x1ccounts_may_lack_own_reaction\x18\x03 \x01(\bH\x00R\x18countsMayLackOwnReaction\x88\x01\x01B\x1f\n" +
+	"\x1d_counts_may_lack_own_reaction\"\xcf\x03\n" +
 	"\x15BatchGetCountsRequest\x12\x92\x02\n" +
 	"\tvideo_ids\x18\x01 \x03(\tB\xf4\x01\xbaH\xf0\x01\xba\x01K\n" +
 	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x9e\x01\"\x9b\x01\xba\x01\x97\x01\n" +
@@ -2609,13 +2632,15 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x8d\x01\n" +
 	"\x16BatchGetCountsResponse\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\x12;\n" +
-	"\fdislike_mode\x18\x02 \x01(\x0e2\x18.likewise.v1.DislikeModeR\vdislikeMode\"\xd3\x01\n" +
+	"\fdislike_mode\x18\x02 \x01(\x0e2\x18.likewise.v1.DislikeModeR\vdislikeMode\"\xb9\x02\n" +
 	"\rCountsOutcome\x12\x19\n" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
 	"\x06counts\x18\x02 \x01(\v2\x13.likewise.v1.CountsH\x00R\x06counts\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05error\x12=\n" +
-	"\fown_reaction\x18\x04 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReactionB\t\n" +
-	"\aoutcome\"\xcb\x01\n" +
+	"\fown_reaction\x18\x04 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\x12C\n" +
+	"\x1ccounts_may_lack_own_reaction\x18\x05 \x01(\bH\x01R\x18countsMayLackOwnReaction\x88\x01\x01B\t\n" +
+	"\aoutcomeB\x1f\n" +
+	"\x1d_counts_may_lack_own_reaction\"\xcb\x01\n" +
 	"\x06Counts\x12\x14\n" +
 	"\x05likes\x18\x01 \x01(\x03R\x05likes\x12\x1f\n" +
 	"\bdislikes\x18\x02 \x01(\x03H\x00R\bdislikes\x88\x01\x01\x12/\n" +
@@ -2851,6 +2876,7 @@ func file_likewise_v1_reaction_proto_init() {
 		(*ReactionOutcome_State)(nil),
 		(*ReactionOutcome_Error)(nil),
 	}
+	file_likewise_v1_reaction_proto_msgTypes[14].OneofWrappers = []any{}
 	file_likewise_v1_reaction_proto_msgTypes[17].OneofWrappers = []any{
 		(*CountsOutcome_Counts)(nil),
 		(*CountsOutcome_Error)(nil),

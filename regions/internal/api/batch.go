@@ -97,6 +97,7 @@ func (s *ReactionService) batchWithOwnReaction(
 
 			outcome := countsOutcome(id, read.Counts, v)
 			outcome.OwnReaction = stateToProto(read.own)
+			outcome.CountsMayLackOwnReaction = read.mayLackOwn
 			return outcome
 		})
 }

@@ -32,7 +32,11 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 		if read.Err != nil {
 			return nil, read.Err
 		}
-		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts, v), OwnReaction: stateToProto(read.own)}, nil
+		return &likewisev1.GetCountsResponse{
+			Counts:                   countsToProto(read.Counts, v),
+			OwnReaction:              stateToProto(read.own),
+			CountsMayLackOwnReaction: read.mayLackOwn,
+		}, nil
 	}
 
 	counts, err := s.cfg.Counts.Get(ctx, video, limitLoads(ctx, freshness))
@@ -69,11 +73,13 @@ func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) 
 // ownOutcome holds the counts of one video together with the caller's reaction.
 type ownOutcome struct {
 	countcache.Result
-	own storage.State
+	own        storage.State
+	mayLackOwn *bool // nil if the counts include own, so that the reply omits the field
 }
 
-// countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
-// reaction: if the cached counts may be older than the reaction, the counts come from the database.
+// countsWithOwnReaction returns each video's counts together with the caller's reaction. If the cached counts may be
+// older than the reaction, the counts come from the database. If asynchronous counting is too far behind for that, the
+// outcome has the cached counts and mayLackOwn. A caller that asked for fresh counts gets an error instead.
 func (s *ReactionService) countsWithOwnReaction(
 	ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness,
 ) []ownOutcome {
@@ -91,13 +97,16 @@ func (s *ReactionService) countsWithOwnReaction(
 		outcome.Counts = cached[i].Counts
 		outcome.own = own[i].State
 
-		if fresh := own[i].Counts; fresh != nil {
+		switch fresh := own[i].Counts; {
+		case fresh != nil:
 			outcome.Counts.Likes = fresh.Likes
 			outcome.Counts.Dislikes = fresh.Dislikes
 			outcome.Counts.AsOf = fresh.AsOf
 			outcome.Counts.Source = own[i].Source
-		} else if own[i].Recent {
+		case own[i].Recent && freshness.HasBound():
 			outcome.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
+		case own[i].Recent:
+			outcome.mayLackOwn = new(true)
 		}
 	}
 	return outcomes

@@ -217,7 +217,7 @@ func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 		return Counts{}, r.err
 	}
 
-	if r.answer == answerHit && !req.Strict && req.After.IsZero() {
+	if r.answer == answerHit && !req.HasBound() {
 		c.metrics.defaultHits[r.view.Source].Inc()
 	} else {
 		c.metrics.reads.WithLabelValues(string(r.answer), r.view.Source.String(), req.label()).Inc()

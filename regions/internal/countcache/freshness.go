@@ -105,10 +105,13 @@ func (c *Cache) chooseSources(req request) (first, second *source) {
 	}
 }
 
+// HasBound reports whether the caller sent a consistency token or a maximum staleness.
+func (f Freshness) HasBound() bool { return f.Strict || !f.After.IsZero() }
+
 // SourceFor returns the source for a caller that bypasses the cache to read counts with the Freshness f. The cache
 // cannot check such counts, so only the primary may serve a call with a consistency token or a maximum staleness.
 func (c *Cache) SourceFor(f Freshness) storage.Source {
-	if !f.Strict && f.After.IsZero() && c.followerMeets(c.newRequest(f)) {
+	if !f.HasBound() && c.followerMeets(c.newRequest(f)) {
 		return storage.Follower
 	}
 	return storage.Primary

@@ -27,7 +27,7 @@ var ErrProjectionLag = errors.New("the projection of the change log is too far b
 // because the projection lags.
 func (r *read) needsProjection(req request) bool {
 	hasCounts := r.answer != answerError && !r.view.deleted()
-	return hasCounts && r.view.projectionLag() > 0 && (req.Strict || !req.After.IsZero())
+	return hasCounts && r.view.projectionLag() > 0 && req.HasBound()
 }
 
 // awaitProjection polls the primary until the projection has applied the writes that the request needs.

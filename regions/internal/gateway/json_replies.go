@@ -74,6 +74,9 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 			w.int64(`,"version":`, own.GetVersion())
 			w.raw("}", "")
 		}
+		if outcome.CountsMayLackOwnReaction != nil {
+			w.raw(`,"countsMayLackOwnReaction":`, strconv.FormatBool(outcome.GetCountsMayLackOwnReaction()))
+		}
 		w.raw("}", "")
 	}
 	w.raw("]", "")

@@ -1,5 +1,7 @@
 -- The source of truth: one row per (video, user).
 -- reaction 0 is a tombstone.
+-- updated_at is when the user reacted. It is the time of the write, except that an import or a merge gives a like or dislike an older time.
+-- backdated_at is the time of such a write. It is NULL after any other write, and so takes no space.
 -- The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     slot         INT8        NOT NULL,
@@ -9,6 +11,7 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     version      INT8        NOT NULL,
     counter_slot INT8        NOT NULL,
     updated_at   TIMESTAMPTZ NOT NULL,
+    backdated_at TIMESTAMPTZ,
     CONSTRAINT reactions_pkey PRIMARY KEY (slot, video_id, user_id),
     CONSTRAINT reactions_slot_check CHECK (slot BETWEEN 0 AND 255),
     CONSTRAINT reactions_reaction_check CHECK (reaction IN (0, 1, 2)),

@@ -113,7 +113,7 @@ ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 -- One head per slot.
 INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
--- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
+-- The source of truth: one row per (video, user). reaction 0 is a tombstone. updated_at is when the user reacted. It is the time of the write, except that an import or a merge gives a like or dislike an older time. backdated_at is the time of such a write. It is NULL after any other write, and so takes no space. The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS public.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT        NOT NULL,
@@ -124,6 +124,7 @@ CREATE TABLE IF NOT EXISTS public.reactions (
     version      INT8        NOT NULL,
     counter_slot INT8        NOT NULL,
     updated_at   TIMESTAMPTZ NOT NULL,
+    backdated_at TIMESTAMPTZ,
     CONSTRAINT reactions_pkey PRIMARY KEY (slot, video_id, user_id),
     CONSTRAINT reactions_slot_check CHECK (slot BETWEEN 0 AND 255),
     CONSTRAINT reactions_reaction_check CHECK (reaction IN (0, 1, 2)),
@@ -307,7 +308,7 @@ SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-w
 
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, '8fd7d41b775966c5')
+VALUES (1, 1, 'a70e5f651d574d90')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
