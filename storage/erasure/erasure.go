@@ -5,6 +5,9 @@
 // [Eraser.Erase] stores an erasure and carries it out. [Request] only stores it, and [Job] carries out every
 // incomplete erasure. Both first wait for the writes in flight, because a list of reactions would miss those writes.
 //
+// An erasure covers the reactions from before its cutoff, so a late or repeated erasure keeps the user's new reactions.
+// It also covers the ids that were merged into the user: see [RecordMerge].
+//
 // Restoring a backup can undo an erasure, so each erasure is also written to the application log, as a
 // [Receipt]. [Repeat] erases the users of such receipts again.
 package erasure
@@ -29,9 +32,8 @@ import (
 type record struct {
 	Hash          string
 	User          storage.UserID // empty once the erasure is complete
-	UndoAll       bool           // false: undo only the reactions from before Cutoff
 	Cutoff        time.Time
-	DueAt         time.Time // from this time on, the Job carries out the erasure
+	DueAt         time.Time // the Job carries out erasures in this order
 	RetainedUntil *time.Time
 }
 
@@ -80,32 +82,57 @@ func (k hashKey) hash(user storage.UserID) string {
 // id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
-// Request stores a request to undo all reactions of a user. Calling it again is safe. It calls log with a Receipt
-// before it commits. So the application log lists every stored erasure, and an operator can repeat the erasures
-// after restoring an older backup.
-func Request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (Receipt, error) {
-	receipt, _, err := request(ctx, db, user, 0, log)
-	return receipt, err
+// Request stores a request to undo the reactions that a user has made until now. Calling it again is safe. It returns
+// the user's Receipt, followed by one for each id that was merged into the user. It passes each Receipt to log before
+// it commits. So the application log lists every stored erasure, and an operator can repeat the erasures after
+// restoring an older backup.
+//
+// Only the hash of a merged id is known, so its erasure is stored as complete. [Repeat] finds any reactions that
+// such an id still has.
+func Request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) ([]Receipt, error) {
+	receipts, _, err := request(ctx, db, user, log)
+	return receipts, err
 }
 
-// request stores an erasure that the background Job starts after delay. If the user already has an incomplete
-// erasure, the earlier start time applies, so that a user cannot postpone an erasure that an operator requested.
-func request(
-	ctx context.Context, db *sqldb.DB, user storage.UserID, delay time.Duration, log func(Receipt),
-) (Receipt, record, error) {
+// request is like Request, but also returns the user's row.
+func request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (stored []Receipt, r record, _ error) {
 	key, now, err := readKey(ctx, db)
 	if err != nil {
-		return Receipt{}, record{}, err
+		return nil, r, err
 	}
+	own := Receipt{key.id(), key.hash(user), now}
 
-	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
-	log(receipt)
+	// A merge into the user can succeed until the erasure is stored. So read the merges again after storing the
+	// erasure, and include merges from after the cutoff.
+	for {
+		merged, err := mergedReceipts(ctx, db, own, now.AddDate(1, 0, 0))
+		if err != nil {
+			return nil, r, errors.Join(storage.ErrOutcomeUnknown, err)
+		}
 
-	stored, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, true, now, delay.Seconds())
-	if err != nil {
-		return receipt, record{}, errors.Join(storage.ErrOutcomeUnknown, err)
+		receipts := append([]Receipt{own}, merged...)
+		if slices.Equal(sqldb.Column(receipts, Receipt.String), sqldb.Column(stored, Receipt.String)) {
+			return stored, r, nil
+		}
+		for _, receipt := range receipts {
+			log(receipt)
+		}
+
+		var rows []record
+		err = db.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+			tx.Queue("erasure_request", own.hash, user, now).Query(sqldb.AppendTo(&rows, pgx.RowToStructByPos[record]))
+			for _, receipt := range merged {
+				tx.Queue("erasure_request", receipt.hash, "", receipt.Cutoff)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, r, errors.Join(storage.ErrOutcomeUnknown, err)
+		}
+
+		stored = receipts
+		r = rows[0]
 	}
-	return receipt, stored[0], nil
 }
 
 // Restart makes the background Job repeat a user's erasure, for the reactions dated before the original request.
@@ -114,14 +141,16 @@ func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
 	if err != nil {
 		return err
 	}
-	return requestAgain(ctx, db, Receipt{hash: key.hash(user)}, user)
+
+	// The stored cutoff is later, and stays. If a restore has removed that cutoff, a zero time would cover every reaction.
+	return requestAgain(ctx, db, Receipt{hash: key.hash(user), Cutoff: time.Unix(0, 0)}, user)
 }
 
 // requestAgain stores a request to undo a user's reactions from before receipt.Cutoff. user is "" if the database
 // holds no data of the receipt's user. The erasure is then stored as complete. Its row is still needed, because it
 // keeps imports from bringing the erased reactions back.
 func requestAgain(ctx context.Context, db *sqldb.DB, receipt Receipt, user storage.UserID) error {
-	_, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, false, receipt.Cutoff, 0.0)
+	_, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, receipt.Cutoff)
 	return err
 }
 
@@ -147,7 +176,8 @@ func Progress(ctx context.Context, db *sqldb.DB, receipts []Receipt) (incomplete
 	return incomplete, last, nil
 }
 
-// Cutoffs returns the time of the last erasure for each of the users who has one.
+// Cutoffs returns the time of the last erasure for each of the users who has one. For an id that was merged into an
+// erased user, it returns the time of the merge.
 func Cutoffs(ctx context.Context, db *sqldb.DB, users []storage.UserID) (map[storage.UserID]time.Time, error) {
 	if found, err := readRecords(ctx, db, "erasure_find_any"); len(found) == 0 {
 		return nil, err // if no user was ever erased, the ids need no hashing

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
@@ -64,9 +65,9 @@ func (db database) like(user string, videos int) {
 }
 
 func (db database) request(user storage.UserID) Receipt {
-	receipt, err := Request(db.Context(), db.store.DB, user, func(Receipt) {})
+	receipts, err := Request(db.Context(), db.store.DB, user, func(Receipt) {})
 	require.NoError(db, err)
-	return receipt
+	return receipts[0]
 }
 
 func (db database) erase(keep time.Duration) Result {
@@ -139,42 +140,42 @@ func TestErasureWaitsForWriteInFlight(t *testing.T) {
 }
 
 // R55
-func TestJobKeepsLikeAfterAnotherNodeCompletedErasure(t *testing.T) {
+func TestRepeatCoversMergedIDsUntilTheirMerge(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	_, r, err := request(t.Context(), db.store.DB, person, 0, func(Receipt) {})
-	require.NoError(t, err)
-	db.pass()
-	db.like(person, 1)
-	require.ErrorIs(t, fastJob(db.store).finish(t.Context(), r, db.store.Identity()), errOutdated)
-	require.Equal(t, 1, db.likes())
-}
+	// The likes stay with the old ids, as in a backup from before the merges.
+	merge := func(from, to storage.UserID) {
+		db.like(string(from), 1)
+		require.NoError(t, RecordMerge(t.Context(), db.store.DB, from, to))
+	}
+	merge(person, "oldest")
+	merge("oldest", "old")
+	merge("old", person)
+	merge("later", "old")
+	storagetest.Write(t, db.store, "later", "old", storage.Like)
 
-// R55
-func TestJobLeavesErasureAloneUntilItIsDue(t *testing.T) {
-	t.Parallel()
-	db := newDatabase(t)
-	db.like(person, 1)
-	_, _, err := request(t.Context(), db.store.DB, person, time.Hour, func(Receipt) {})
+	receipts, err := Request(t.Context(), db.store.DB, person, func(Receipt) {
+		if db.likes() == 5 { // only once
+			merge("concurrent", person)
+		}
+	})
 	require.NoError(t, err)
-	db.pass()
-	require.Equal(t, 1, db.likes())
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET due_at = now()")
-	db.pass()
-	require.Zero(t, db.likes())
-}
+	require.Len(t, receipts, 4)
+	require.NotContains(t, db.tablesWithID(), "likewise_merges")
 
-// R55
-func TestUsersRequestDoesNotPostponeOperatorsErasure(t *testing.T) {
-	t.Parallel()
-	db := newDatabase(t)
-	db.like(person, 1)
-	receipt := db.request(person)
-	_, _, err := request(t.Context(), db.store.DB, person, time.Hour, func(Receipt) {})
+	core, audit := observer.New(zap.InfoLevel)
+	job := fastJob(db.store)
+	job.audit = zap.New(core)
+	require.NoError(t, job.pass(t.Context()))
+	require.Equal(t, 3, audit.Len(), "the job logs the user, and the ids merged before the cutoff")
+
+	storagetest.Exec(t, db.conn, "DELETE FROM erasures; DELETE FROM likewise_merges") // the restore
+	storagetest.AwaitSnapshot(t, db.store.DB)
+	_, err = Repeat(t.Context(), db.store, receipts, func() {})
 	require.NoError(t, err)
 	db.pass()
-	require.Zero(t, db.likes())
-	db.await(receipt)
+	require.Equal(t, 2, db.likes())
+	require.Equal(t, 2, db.number("SELECT count(*) FROM reactions WHERE reaction = 1 AND 'later' IN (user_id, video_id)"))
 }
 
 // R55
@@ -255,7 +256,7 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	requestRow := func() record {
-		_, r, err := request(t.Context(), db.store.DB, person, 0, func(Receipt) {})
+		_, r, err := request(t.Context(), db.store.DB, person, func(Receipt) {})
 		require.NoError(t, err)
 		return r
 	}
@@ -265,15 +266,17 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 		return r
 	}
 	first, second := requestRow(), requestRow()
-	outdated := complete(first)
-	require.EqualValues(t, person, outdated.User)
-	require.True(t, outdated.UndoAll)
+	require.EqualValues(t, person, complete(first).User)
+	require.Equal(t, first.DueAt, second.DueAt, "a new request must not postpone the erasure")
 	_, err := Eraser{Store: db.store}.complete(t.Context(), second, "before a restore")
 	require.ErrorContains(t, err, "restored")
 	require.NoError(t, Restart(t.Context(), db.store.DB, person))
-	restarted := complete(second)
-	require.EqualValues(t, person, restarted.User)
-	require.False(t, restarted.UndoAll, "the restarted erasure must keep the reactions after its cutoff")
+	require.EqualValues(t, person, complete(second).User)
+
+	// The requests overlapped and have all ended, but the job still has work.
+	db.like(person, 1)
+	db.pass()
+	require.Equal(t, 1, db.likes(), "a like after the last request must stay")
 }
 
 // R55: measures how much clients' writes slow down while the background job erases a user with many reactions.
@@ -291,5 +294,5 @@ func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	require.NoError(t, requestAgain(t.Context(), db.store.DB, db.request(person), ""))
-	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = '"+person+"' AND undo_all"))
+	require.Contains(t, db.tablesWithID(), "erasures")
 }

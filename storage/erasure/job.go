@@ -3,7 +3,6 @@ package erasure
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,8 +13,6 @@ import (
 	"likewise/storage/failurelog"
 	"likewise/storage/sqldb"
 )
-
-var errOutdated = errors.New("the erasure was completed or requested again")
 
 // Job carries out the stored erasures that are incomplete. A second, concurrent Job only repeats work.
 type Job struct {
@@ -68,10 +65,7 @@ func (j *Job) pass(ctx context.Context) error {
 	}
 
 	for _, r := range pending {
-		j.audit.Info("erasing a user", zap.Stringer("receipt", Receipt{key.id(), r.Hash, r.Cutoff}))
-		if err := j.finish(ctx, r, identity); !errors.Is(err, errOutdated) {
-			failed = cmp.Or(failed, err)
-		}
+		failed = cmp.Or(failed, j.finish(ctx, key, r, identity))
 	}
 	return failed
 }
@@ -100,20 +94,22 @@ func Pending(ctx context.Context, db *sqldb.DB) (int, time.Duration, error) {
 	return len(pending), max(0, db.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
-// finish carries out one erasure. Another node may complete the erasure first, and the user may then make new
-// reactions, which must stay. So finish rereads the erasure's row before it undoes each chunk of reactions, and
-// returns errOutdated if the row has changed.
-func (j *Job) finish(ctx context.Context, r record, identity string) error {
+// finish logs the receipts of one erasure, and carries the erasure out. The erasure's request may have ended long
+// ago, so the user's reactions from after the cutoff stay.
+func (j *Job) finish(ctx context.Context, key hashKey, r record, identity string) error {
+	own := Receipt{key.id(), r.Hash, r.Cutoff}
+	merged, err := mergedReceipts(ctx, j.eraser.Store.DB, own, r.Cutoff)
+	if err != nil {
+		return err
+	}
+	for _, receipt := range append(merged, own) {
+		j.audit.Info("erasing a user", zap.Stringer("receipt", receipt))
+	}
+
 	began := time.Now()
-	err := j.eraser.undo(ctx, r, func() error {
+	err = j.eraser.undo(ctx, r.User, r.Cutoff, func() {
 		storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 		began = time.Now()
-
-		current, err := readRecords(ctx, j.eraser.Store.DB, "erasure_read", []string{r.Hash})
-		if len(current) == 0 || current[0].User == "" || current[0].UndoAll != r.UndoAll || !current[0].DueAt.Equal(r.DueAt) {
-			return cmp.Or(err, errOutdated)
-		}
-		return nil
 	})
 	if err != nil {
 		return err

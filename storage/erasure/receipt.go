@@ -20,7 +20,8 @@ import (
 // restore. It holds a keyed hash instead of the user's id.
 type Receipt struct {
 	keyID, hash string
-	// Cutoff is when the user's erasure was requested. A repeated erasure undoes only earlier reactions.
+	// Cutoff is when the user's erasure was requested, or when the id was merged into an erased user. A repeated
+	// erasure undoes only earlier reactions.
 	Cutoff time.Time
 }
 
@@ -60,36 +61,39 @@ func ReadReceipts(ctx context.Context, db *sqldb.DB, log io.Reader) (receipts []
 	return slices.Collect(maps.Values(latest)), damaged, lines.Err()
 }
 
-// Repeat requests again the logged erasures that the database has lost, as after a restore. It returns
-// how many of their users it found. A Receipt holds only a hash, so Repeat hashes every stored user id
-// to find the users. It calls progress for each id.
+// Repeat requests again the logged erasures that the database has lost, as after a restore, or whose users still have
+// reactions from before the cutoff. It returns how many of their users it found. A Receipt holds only a hash, so Repeat
+// hashes every stored user id to find the users. It calls progress for each id.
 func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, progress func()) (found int, err error) {
 	key, _, err := readKey(ctx, store.DB)
 	if err != nil {
 		return 0, err
 	}
 
-	lost := map[string]Receipt{}
+	logged := map[string]Receipt{}
 	for _, receipt := range receipts {
-		lost[receipt.hash] = receipt
+		logged[receipt.hash] = receipt
 	}
-	stored, err := readRecords(ctx, store.DB, "erasure_read", slices.Collect(maps.Keys(lost)))
+	stored, err := readRecords(ctx, store.DB, "erasure_read", slices.Collect(maps.Keys(logged)))
 	if err != nil {
 		return 0, err
 	}
+
+	again := maps.Clone(logged)
 	for _, r := range stored {
-		if !r.Cutoff.Before(lost[r.Hash].Cutoff) {
-			delete(lost, r.Hash)
+		if !r.Cutoff.Before(logged[r.Hash].Cutoff) {
+			delete(again, r.Hash)
 		}
-	}
-	if len(lost) == 0 {
-		return 0, nil
 	}
 
 	users := map[string]storage.UserID{}
-	err = scanUsers(ctx, store, func(user storage.UserID) {
-		if receipt, ok := lost[key.hash(user)]; ok {
-			users[receipt.hash] = user
+	err = scanUsers(ctx, store, func(e sqlstore.ListEntry) {
+		hash := key.hash(e.User)
+		if e.Reaction != storage.None && e.UpdatedAt.Before(logged[hash].Cutoff) {
+			again[hash] = logged[hash]
+		}
+		if _, ok := again[hash]; ok {
+			users[hash] = e.User
 		}
 		progress()
 	})
@@ -97,7 +101,7 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 		return len(users), err
 	}
 
-	for hash, receipt := range lost {
+	for hash, receipt := range again {
 		if err := requestAgain(ctx, store.DB, receipt, users[hash]); err != nil {
 			return len(users), err
 		}
@@ -105,8 +109,9 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 	return len(users), nil
 }
 
-// scanUsers visits the user id of every reaction, tombstone, change and idempotency record.
-func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.UserID)) error {
+// scanUsers visits every reaction, tombstone, change and idempotency record. The entry of a change or an idempotency
+// record has only the user's id.
+func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(sqlstore.ListEntry)) error {
 	type row struct {
 		Slot   storage.Slot
 		User   storage.UserID
@@ -115,7 +120,7 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 	scan := func(statement string, position func(row) any) error {
 		return sqlstore.WalkPages(func(after row) ([]row, error) {
 			return sqldb.Collect(ctx, store.DB.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
-		}, func(r row) error { visit(r.User); return nil })
+		}, func(r row) error { visit(sqlstore.ListEntry{User: r.User}); return nil })
 	}
 
 	if err := scan("erasure_scan_changes", func(r row) any { return r.Offset }); err != nil {
@@ -125,5 +130,5 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 		return err
 	}
 	return sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) },
-		func(e sqlstore.ListEntry) error { visit(e.User); return nil })
+		func(e sqlstore.ListEntry) error { visit(e); return nil })
 }

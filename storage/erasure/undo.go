@@ -26,22 +26,17 @@ type Eraser struct {
 
 // Erase stores an erasure request, and undoes all the user's reactions before it returns. The erasure therefore does
 // not affect reactions that the user makes afterwards. If Erase returns storage.ErrOutcomeUnknown, the background
-// [Job] may still finish the erasure.
+// [Job] may still undo the reactions from before the request.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	// Keep the background Job from working on this erasure until ctx's deadline. A concurrent Job could still be
-	// running after Erase has returned, and undo a reaction that the user has made since.
-	var delay time.Duration
-	if deadline, ok := ctx.Deadline(); ok {
-		delay = time.Until(deadline)
-	}
-	_, r, err := request(ctx, e.Store.DB, user, delay, log)
+	_, r, err := request(ctx, e.Store.DB, user, log)
 	if err != nil {
 		return Result{}, err
 	}
 
 	identity := e.Store.Identity()
 	if err = e.Store.WaitForWriters(ctx); err == nil {
-		err = e.undo(ctx, r, func() error { return nil })
+		// The caller is still waiting, so no cutoff is needed. A cutoff would miss reactions dated by a fast clock.
+		err = e.undo(ctx, user, time.Time{}, func() {})
 	}
 	if err == nil {
 		r, err = e.complete(ctx, r, identity)
@@ -52,16 +47,14 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 	return r.result(), nil
 }
 
-// undo sets the reactions that an erasure covers to NONE. It calls confirm between listing a chunk of
-// reactions and undoing the chunk, and stops if confirm fails.
-func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error {
-	var before time.Time
-	if !r.UndoAll {
-		before = r.Cutoff
-	}
-
-	undo := Undo{Store: e.Store, User: r.User, Cause: storage.CauseErasure}
-	_, err := undo.remove(ctx, before, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
+// undo sets a user's reactions to NONE. If before is not zero, it undoes only older reactions. It calls pause before
+// each chunk of reactions.
+func (e Eraser) undo(ctx context.Context, user storage.UserID, before time.Time, pause func()) error {
+	undo := Undo{Store: e.Store, User: user, Cause: storage.CauseErasure}
+	_, err := undo.remove(ctx, before, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		pause()
+		return chunk, nil
+	})
 	return err
 }
 

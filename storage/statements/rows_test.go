@@ -120,7 +120,8 @@ INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_befor
 SELECT video_id, 7, 1, 0, 0, 0, 0, '', '', now() FROM videos;
 INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_before, likes_after, dislikes_after, cause, actor, created_at)
 SELECT video_id, 7, n, 0, 0, 0, 0, '', '', now() - n * INTERVAL '1 second' FROM videos, generate_series(2, 100) AS g (n) WHERE video_id IN ('video-1', 'video-3');
-INSERT INTO erasures (user_hash, user_id, undo_all, cutoff, due_at) SELECT md5(video_id), '', false, now(), now() FROM videos;
+INSERT INTO erasures (user_hash, user_id, cutoff, due_at) SELECT md5(video_id), '', now(), now() FROM videos;
+INSERT INTO likewise_merges SELECT user_hash, user_hash, cutoff FROM erasures;
 ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
 
 // writesPerStep is the maximum number of reactions that one call of bigDatabase.write changes.
@@ -253,11 +254,12 @@ func (db bigDatabase) reconcile() {
 
 func (db bigDatabase) eraseAndImport() {
 	ctx, eraser := db.Context(), erasure.Eraser{Store: db.store}
-	receipt, err := erasure.Request(ctx, db.store.DB, "user-1-6", func(erasure.Receipt) {})
+	require.NoError(db, erasure.RecordMerge(ctx, db.store.DB, "old", "user-1-6"))
+	receipts, err := erasure.Request(ctx, db.store.DB, "user-1-6", func(erasure.Receipt) {})
 	require.NoError(db, err)
 	require.NoError(db, erasure.Restart(ctx, db.store.DB, "user-1-6"))
 	db.runUntil(erasure.NewJob(eraser, func() bool { return true }, zap.NewNop(), zap.NewNop(), nil).Run, "erasure_complete")
-	_, _, err = erasure.Progress(ctx, db.store.DB, []erasure.Receipt{receipt})
+	_, _, err = erasure.Progress(ctx, db.store.DB, receipts)
 	require.NoError(db, err)
 	// Send these statements directly. They run only when a user's erasure is repeated after a restore, which scans
 	// whole tables and is too slow for this test.

@@ -159,7 +159,7 @@ func matches(pattern string) func(Statement) []string {
 
 func unqualifiedTables(t Statement) []string {
 	return compiled(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
-		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports)\b`).FindAllString(t.SQL, -1)
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports|likewise_merges)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Statement) (found []string) {
@@ -193,7 +193,7 @@ func changedTwice(t Statement) (found []string) {
 
 func isGlobal(table string) bool {
 	return slices.Contains([]string{
-		"videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports",
+		"videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports", "likewise_merges",
 	}, table)
 }
 

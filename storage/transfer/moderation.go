@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"likewise/storage"
 	"likewise/storage/erasure"
@@ -114,11 +115,17 @@ type Merge struct {
 }
 
 // Run writes each reaction for To before it removes the reaction of From, so repeating Run is safe. copied is
-// the number of reactions that To has gained.
+// the number of reactions that To has gained. Run records the merge, so that an erasure of To covers From.
 func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) {
+	// Record the merge after listing the newest reactions, so that every moved reaction is older than the record.
+	record := sync.OnceValue(func() error { return erasure.RecordMerge(ctx, m.Store.DB, m.From, m.To) })
+
 	undo := erasure.Undo{Store: m.Store, User: m.From, Cause: storage.CauseAdmin}
 	undone, err := undo.Run(ctx, func(chunk []sqlstore.ListEntry) (selected []sqlstore.ListEntry, _ error) {
 		if err := m.checkErasures(ctx, chunk); err != nil {
+			return nil, err
+		}
+		if err := record(); err != nil {
 			return nil, err
 		}
 
@@ -142,6 +149,9 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 
 		return selected, m.checkErasures(ctx, chunk) // an erasure may have begun during the writes
 	})
+	if err == nil {
+		err = record() // even if From has no reaction, a backup may hold some
+	}
 	return copied, undone, err
 }
 
@@ -154,7 +164,7 @@ func (m Merge) copyOf(e sqlstore.ListEntry) storage.Set {
 }
 
 // checkErasures fails if the user To was erased, or if chunk has a reaction from before an erasure of the user From.
-// If To was erased, it also restarts that erasure, to remove any reactions that a merge has copied to To meanwhile.
+// It also restarts that erasure. A merge may have copied reactions to To meanwhile, or left reactions with From.
 func (m Merge) checkErasures(ctx context.Context, chunk []sqlstore.ListEntry) error {
 	cutoffs, err := erasure.Cutoffs(ctx, m.Store.DB, []storage.UserID{m.From, m.To})
 	if err != nil {
@@ -165,7 +175,7 @@ func (m Merge) checkErasures(ctx context.Context, chunk []sqlstore.ListEntry) er
 		return cmp.Or(erasure.Restart(ctx, m.Store.DB, m.To), fmt.Errorf("the new account was erased, and %w", ErrErased))
 	}
 	if oldest := chunk[len(chunk)-1]; oldest.UpdatedAt.Before(cutoffs[m.From]) {
-		return fmt.Errorf("the old account is being erased, and %w", ErrErased)
+		return cmp.Or(erasure.Restart(ctx, m.Store.DB, m.From), fmt.Errorf("the old account is being erased, and %w", ErrErased))
 	}
 	return nil
 }

@@ -56,6 +56,10 @@ func TestMergeInOtherDirectionLosesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, erasure.Undone{Left: 1}, undone)
 	require.Equal(t, 1, db.number("SELECT count(*) FROM reactions WHERE reaction <> 0"))
+
+	_, err = erasure.Eraser{Store: db.store}.Erase(t.Context(), "bob", func(erasure.Receipt) {})
+	require.NoError(t, err)
+	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,dog,1,2020-01-01\n"), "the erasure covers the merged id")
 }
 
 func TestUndoCountsReactionsMadeMeanwhile(t *testing.T) {
@@ -78,10 +82,13 @@ func TestMergeRefusesErasedUsers(t *testing.T) {
 	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	for from, to := range map[storage.UserID]storage.UserID{"ann": "erased", "erased": "ann"} {
+		storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = ''")
 		_, _, err := db.merge(from, to)
 		require.ErrorIs(t, err, ErrErased)
+		require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'erased'"), "the erasure restarts")
 	}
 	require.Equal(t, 2, db.number("SELECT count(*) FROM changes"))
+	require.Zero(t, db.number("SELECT count(*) FROM likewise_merges"))
 }
 
 func TestClearRemovesOnlyWhatItsBackupRestores(t *testing.T) {

@@ -35,8 +35,8 @@ func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
 	storagetest.Write(t, db.store, "cat", "undone", storage.None)
 	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = '', undo_all = false") // the erasure is complete
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('cat', 2, 1, now())")     // the video is disabled
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = ''")               // the erasure is complete
+	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('cat', 2, 1, now())") // the video is disabled
 
 	const file = "ann,cat,1,2024-01-01\nbob,cat,NONE,2020-01-01\ncy,cat,1,2020-01-01\nundone,cat,1,2020-01-01\nerased,cat,1,2020-01-01"
 	const state = `SELECT (SELECT sum(version + extract(epoch FROM updated_at)::INT8) FROM reactions)::INT8 + (SELECT count(*) FROM changes)

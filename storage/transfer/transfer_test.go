@@ -120,14 +120,14 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	storagetest.UntilBlocking(t, db.conn)
 	_, err := erasure.Request(t.Context(), db.store.DB, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = '', undo_all = false; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
+	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
 	storagetest.Exec(t, db.conn, "ROLLBACK")
 	require.ErrorContains(t, <-failed, "restored")
-	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann' AND NOT undo_all"))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
 
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = '', undo_all = false") // as if the import was killed before it restarted the erasure
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = ''") // as if the import was killed before it restarted the erasure
 	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,cat,1,2020-01-01"))
-	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann' AND NOT undo_all"))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
 }
 
 // R58

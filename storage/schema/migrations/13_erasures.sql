@@ -1,12 +1,11 @@
--- One row for each erased user.
+-- One row for each erased user, and for each id that was merged into such a user.
 -- user_id is empty once the erasure is complete.
--- An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff.
+-- An incomplete erasure undoes the reactions from before cutoff.
 -- The background job starts at due_at.
 -- The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS {{.Schema}}erasures (
     user_hash      {{.ID}}     NOT NULL,
     user_id        {{.ID}}     NOT NULL,
-    undo_all       BOOL        NOT NULL,
     cutoff         TIMESTAMPTZ NOT NULL,
     due_at         TIMESTAMPTZ NOT NULL,
     retained_until TIMESTAMPTZ,

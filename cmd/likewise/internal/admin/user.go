@@ -62,8 +62,9 @@ type userErase struct {
 
 // Help implements kong.HelpProvider.
 func (*userErase) Help() string {
-	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends
-only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of the write role.
+	return `Store the request, print its receipts, and wait until a running node has undone the user's reactions. Ctrl-C ends
+only the wait. Keep the receipts: --repeat needs them after a restore. The command needs the rights of the write role.
+If ids were merged into the user, the command first searches all rows for their reactions from before the merge.
 
 A keyed hash of the id stays in the database. With the write role or a backup, an attacker can find the id by trying candidates.
 
@@ -100,12 +101,18 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 		fmt.Fprintln(std.Err, "this id has no current reaction: check its spelling. The erasure is stored anyway")
 	}
 
-	receipt, err := erasure.Request(ctx, store.DB, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
+	receipts, err := erasure.Request(ctx, store.DB, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
 	if err != nil {
 		return err
 	}
 
-	return c.await(ctx, std, store, []erasure.Receipt{receipt})
+	if merged := receipts[1:]; len(merged) > 0 {
+		if _, err := searchAndErase(ctx, std, store, merged); err != nil {
+			return err
+		}
+	}
+
+	return c.await(ctx, std, store, receipts)
 }
 
 // textStreams returns the streams for plain text. With --json, standard output holds only the JSON object.
@@ -133,17 +140,9 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 			"if users were erased, give the uncompressed logs of all nodes"))
 	}
 
-	bar := cli.NewProgress(std, "searching for the users", -1)
-	searched := 0
-	found, err := erasure.Repeat(ctx, store, receipts, func() {
-		searched++
-		if searched%pageSize == 0 {
-			bar.Add(pageSize)
-		}
-	})
-	bar.Clear()
+	found, err := searchAndErase(ctx, std, store, receipts)
 	if err != nil {
-		return fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
+		return err
 	}
 
 	fmt.Fprintf(c.textStreams(std).Out, "%s in the log, %d to erase again\n", cli.Plural(len(receipts), "erased user"), found)
@@ -154,6 +153,24 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 
 	return cli.WithStatus(cli.StatusRefused, fmt.Errorf("skipped %s, the first in line %d",
 		cli.Plural(len(damaged), "damaged receipt"), damaged[0]))
+}
+
+// searchAndErase runs erasure.Repeat with a progress bar.
+func searchAndErase(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) (int, error) {
+	bar := cli.NewProgress(std, "searching for the users", -1)
+	defer bar.Clear()
+
+	searched := 0
+	found, err := erasure.Repeat(ctx, store, receipts, func() {
+		searched++
+		if searched%pageSize == 0 {
+			bar.Add(pageSize)
+		}
+	})
+	if err != nil {
+		return 0, fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
+	}
+	return found, nil
 }
 
 // await waits until the nodes have carried out the erasures, and prints the result.

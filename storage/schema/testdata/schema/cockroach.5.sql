@@ -248,11 +248,10 @@ CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id
 -- The audit records of one video are listed newest first.
 CREATE INDEX IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
 
--- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
+-- One row for each erased user, and for each id that was merged into such a user. user_id is empty once the erasure is complete. An incomplete erasure undoes the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS public.erasures (
     user_hash      TEXT        NOT NULL,
     user_id        TEXT        NOT NULL,
-    undo_all       BOOL        NOT NULL,
     cutoff         TIMESTAMPTZ NOT NULL,
     due_at         TIMESTAMPTZ NOT NULL,
     retained_until TIMESTAMPTZ,
@@ -271,6 +270,14 @@ CREATE TABLE IF NOT EXISTS public.erasure_key (
 
 -- The database draws the key, so that a printed schema holds no secret.
 INSERT INTO public.erasure_key (id, secret) VALUES (1, gen_random_uuid()::TEXT) ON CONFLICT (id) DO NOTHING;
+
+-- One row for each merge of an old user id into a new one, so that an erasure of the new id covers the old id. Both hashes use the key in erasure_key.
+CREATE TABLE IF NOT EXISTS public.likewise_merges (
+    new_hash  TEXT        NOT NULL,
+    old_hash  TEXT        NOT NULL,
+    merged_at TIMESTAMPTZ NOT NULL,
+    CONSTRAINT likewise_merges_pkey PRIMARY KEY (new_hash, old_hash, merged_at)
+) LOCALITY GLOBAL;
 
 -- One row for each imported file. An interrupted import continues after last_line.
 CREATE TABLE IF NOT EXISTS public.likewise_imports (
@@ -308,7 +315,7 @@ SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-w
 
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, 'a70e5f651d574d90')
+VALUES (1, 1, '38f6cabefe9153d0')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
@@ -324,7 +331,7 @@ GRANT USAGE ON SCHEMA public TO likewise_write;
 GRANT SELECT ON TABLE public.topology, public.erasure_key, public.placements TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT ON TABLE public.audits TO likewise_write;
+GRANT SELECT, INSERT ON TABLE public.audits, public.likewise_merges TO likewise_write;
 
 -- Nodes.
 GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;

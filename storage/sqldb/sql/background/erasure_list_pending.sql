@@ -2,5 +2,5 @@
 -- Index: erasures_pending.
 -- Most rows read: 1000.
 -- Regions accessed: the local replica.
-SELECT user_hash, user_id, undo_all, cutoff, due_at, retained_until FROM {{.Schema}}erasures
+SELECT user_hash, user_id, cutoff, due_at, retained_until FROM {{.Schema}}erasures
  WHERE user_id <> '' AND due_at BETWEEN '1970-01-01' AND now() ORDER BY due_at LIMIT 1000;
