@@ -152,8 +152,10 @@ type Deps struct {
 	UserData api.UserData
 	// Eraser serves EraseMe and EraseUser. Set it to an erasure.Eraser.
 	Eraser api.Eraser
-	// Outage returns the length of the primary database's current outage, or 0 while the database accepts writes.
+	// Outage returns the length of the primary database's current outage, or 0 while the database answers heartbeats.
 	Outage func() time.Duration
+	// WriteFailure returns how long the database has been down or has rejected writes, and its last error.
+	WriteFailure func() (time.Duration, error)
 	// DescribeDatabase reads the database's part of the status page.
 	DescribeDatabase func(context.Context) status.Database
 	// AnnounceLeaving asks the other nodes to send no new calls to this node. The Server calls it when the drain begins.
@@ -173,6 +175,9 @@ func (d Deps) withDefaults() Deps {
 	d.Log = cmp.Or(d.Log, zap.NewNop())
 	if d.Outage == nil {
 		d.Outage = func() time.Duration { return 0 }
+	}
+	if d.WriteFailure == nil {
+		d.WriteFailure = func() (time.Duration, error) { return 0, nil }
 	}
 	return d
 }

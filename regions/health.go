@@ -15,7 +15,7 @@ const (
 	// failoverOutage is how long this node's database must be down before the node prefers to forward calls to other
 	// nodes. It is about the time that one heartbeat to the database takes to fail.
 	failoverOutage = 1200 * time.Millisecond
-	// unhealthyOutage is how long the database must be down before /healthz/writes fails. A database restart is usually
+	// unhealthyOutage is how long writes must have failed before /healthz/writes fails. A database restart is usually
 	// shorter, so the check keeps passing and load balancers keep sending writes to this node.
 	unhealthyOutage = 3 * time.Second
 )
@@ -42,11 +42,11 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
 	_, _ = io.WriteString(w, "serving\n") // fails only if the client has disconnected
 }
 
-// healthzWrites is like healthz, but also fails during a database outage. A load balancer can
-// use it to send writes to another region.
+// healthzWrites is like healthz, but also fails while the database is down or rejects writes. A load balancer can
+// use it to send writes to another region. The page is public, so it does not quote the database's error.
 func (s *Server) healthzWrites(w http.ResponseWriter, r *http.Request) {
-	if outage := s.deps.Outage(); outage > unhealthyOutage {
-		http.Error(w, fmt.Sprintf("no writes: the database has not answered for %s", outage.Round(time.Second)), http.StatusServiceUnavailable)
+	if outage, _ := s.deps.WriteFailure(); outage > unhealthyOutage {
+		http.Error(w, fmt.Sprintf("the database has accepted no writes for %s", outage.Round(time.Second)), http.StatusServiceUnavailable)
 		return
 	}
 

@@ -71,7 +71,12 @@ func (s *Server) readStatus(ctx context.Context) status.Report {
 }
 
 func (s *Server) ownHealth() *status.Health {
-	health := &status.Health{Outage: s.deps.Outage().Seconds(), CallsFailing: s.observer.Failing().Seconds()}
+	outage, cause := s.deps.WriteFailure()
+	health := &status.Health{Outage: outage.Seconds(), CallsFailing: s.observer.Failing().Seconds()}
+	if cause != nil {
+		health.OutageError = cause.Error()
+	}
+
 	if err := s.auth.KeyLoadError(); err != nil {
 		health.KeysError = err.Error()
 	}

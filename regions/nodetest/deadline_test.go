@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -54,12 +55,13 @@ func TestHealthCheckForWritesFailsWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	var outage atomic.Int64
 	n := startNode(t, "n1", func(_ *Config, deps *Deps) {
-		deps.Outage = func() time.Duration { return time.Duration(outage.Load()) }
+		deps.WriteFailure = func() (time.Duration, error) { return time.Duration(outage.Load()), errors.New("disk full") }
 	})
 	require.Equal(t, http.StatusOK, statusCode(t, n.url("/healthz/writes")))
 	outage.Store(int64(12 * time.Second))
 	code, text := fetchPage(t, n.url("/healthz/writes"))
 	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Contains(t, text, "12s")
+	require.Equal(t, "the database has accepted no writes for 12s\n", text)
+	require.Contains(t, page(t, n.url("/debug/status")), "no writes: disk full")
 	require.Equal(t, http.StatusOK, statusCode(t, n.url("/healthz")), "the node still serves counts")
 }

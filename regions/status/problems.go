@@ -80,7 +80,9 @@ func when(condition bool, text string) string { //nolint:revive // the parameter
 
 func (r *Report) checkDatabase(nodes []Node) {
 	const advice = "Check the primary and the network. Cached counts are still served."
-	r.addForNodes(nodes, advice, func(h Health) string { return when(h.Outage > maxOutage, "the database accepts no writes") })
+	r.addForNodes(nodes, advice, func(h Health) string {
+		return when(h.Outage > maxOutage, "the database accepts no writes: "+h.OutageError)
+	})
 
 	if r.Database.Error != "" {
 		r.add("Check the database and the node's log.", "%s cannot read the database: %s", r.Reporter, r.Database.Error)

@@ -28,7 +28,7 @@ func TestProblems(t *testing.T) {
 		"crashed":             {stopped: true, own: Health{SeedsMissing: 1}, want: "eu-2 is down, or cut off from eu-1"},
 		"forgotten":           {own: Health{SeedsMissing: 1}, other: Health{SeedsMissing: 1}, want: "eu-1, eu-2: an address in --join has no node"},
 		"unreachable":         {err: errors.New("timeout"), want: "eu-2 does not answer eu-1: timeout"},
-		"outage":              {other: Health{Outage: 20, CallsFailing: 20, Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the database accepts no writes"},
+		"outage":              {other: Health{Outage: 20, OutageError: "EOF", CallsFailing: 20, Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the database accepts no writes: EOF"},
 		"failing calls":       {other: Health{CallsFailing: 4}, want: "eu-2: calls keep failing"},
 		"other database":      {other: Health{TopologyConflicts: 1}, want: "eu-2: another node uses a different database"},
 		"long follower lag":   {other: Health{Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the follower lags"},

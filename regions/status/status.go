@@ -70,8 +70,9 @@ type Node struct {
 
 // Health is what a node reports about itself.
 type Health struct {
-	// Outage is how long the node's database has not accepted writes.
-	Outage float64 `json:"database_outage_seconds"`
+	// Outage is how long the node's database has not accepted writes. OutageError is the last error.
+	Outage      float64 `json:"database_outage_seconds"`
+	OutageError string  `json:"database_outage_error,omitempty"`
 	// CallsFailing is how long calls have kept failing for a reason other than a client's mistake.
 	CallsFailing float64 `json:"calls_failing_seconds"`
 	// Follower is the state of the node's follower, or "" without a follower. FollowerLag is nil until it is known.

@@ -48,7 +48,7 @@ func (j *Job) Run(ctx context.Context) {
 func (j *Job) pass(ctx context.Context) error {
 	pending, err := j.listPending(ctx)
 	if len(pending) == 0 {
-		return sqldb.ReportedIfDown(err)
+		return j.eraser.Store.DB.RecordPoll(err)
 	}
 
 	store := j.eraser.Store

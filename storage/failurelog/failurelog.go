@@ -32,6 +32,8 @@ type Log struct {
 	began, last time.Time // of the first and of the latest failure
 	ended       time.Time // of the first success after the latest failure, or zero
 	nextWarning time.Time
+	warnedAt    time.Time
+	warnedCause string // the database's error in the latest warning
 }
 
 // New returns a Log for one operation. failed is the log message for its failures, and recovered the message for its
@@ -48,8 +50,8 @@ func (e ReportedError) Error() string { return e.Err.Error() }
 func (e ReportedError) Unwrap() error { return e.Err }
 
 // Record records the result of one attempt; a nil err is a success. It logs the first failure as a warning. Further
-// failures are logged at debug level, except for a periodic warning. While nothing fails, a call costs one atomic
-// load.
+// failures are logged at debug level, except for a periodic warning, which comes early if the database's error has
+// changed. While nothing fails, a call costs one atomic load.
 func (l *Log) Record(err error, fields ...zap.Field) {
 	if err == nil {
 		l.succeed(settleTime)
@@ -75,8 +77,11 @@ func (l *Log) fail(err error, fields []zap.Field) {
 
 	level := zap.DebugLevel
 	lasted := now.Sub(l.began)
-	if !now.Before(l.nextWarning) {
+	cause := databaseCause(err)
+	if !now.Before(l.nextWarning) || cause != l.warnedCause && now.Sub(l.warnedAt) >= minInterval {
 		level = zap.WarnLevel
+		l.warnedAt = now
+		l.warnedCause = cause
 		l.nextWarning = now.Add(min(max(2*lasted, minInterval), maxInterval))
 	}
 	l.mu.Unlock()
@@ -84,6 +89,20 @@ func (l *Log) fail(err error, fields []zap.Field) {
 	if line := l.log.Check(level, l.failed); line != nil {
 		line.Write(append([]zap.Field{zap.Error(err), zap.Int64("failures", failures), duration(lasted)}, fields...)...)
 	}
+}
+
+// databaseCause returns the text of the database's error in err, or "". The other parts of an error differ
+// between attempts, because they name videos or ports.
+func databaseCause(err error) string {
+	type databaseError interface {
+		error
+		SQLState() string
+	}
+
+	if cause, ok := errors.AsType[databaseError](err); ok {
+		return cause.Error()
+	}
+	return ""
 }
 
 func (l *Log) succeed(settle time.Duration) {

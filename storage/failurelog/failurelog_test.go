@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -15,7 +16,7 @@ import (
 
 func TestLog(t *testing.T) {
 	t.Parallel()
-	results := map[rune]error{'.': nil, 'x': io.EOF, 'r': ReportedError{io.EOF}}
+	results := map[rune]error{'.': nil, 'x': io.EOF, 'r': ReportedError{io.EOF}, 'd': &pgconn.PgError{}}
 	for name, c := range map[string]struct {
 		attempts string // one each second
 		want     string // the messages, each with its failures and duration
@@ -24,6 +25,7 @@ func TestLog(t *testing.T) {
 		"two outages":         {"xxx......x.....", "down 1 0s; up 3 3s; down 1 0s; up 1 1s; "},
 		"a long outage":       {strings.Repeat("x", 600), "down 1 0s; down 11 10s; down 31 30s; down 91 1m30s; down 271 4m30s; down 571 9m30s; "},
 		"alternating results": {"x.x.x.x......", "down 1 0s; up 4 7s; "},
+		"a new cause":         {strings.Repeat("x", 15) + strings.Repeat("d", 30), "down 1 0s; down 11 10s; down 21 20s; "},
 		"reported errors":     {"rxrrrrrr.", "down 1 0s; up 1 7s; "},
 	} {
 		t.Run(name, func(t *testing.T) {

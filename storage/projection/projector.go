@@ -120,7 +120,7 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 		// The lag of the counts is unknown now, so this node stops reporting it. The nodes that take over its slots
 		// report the lag instead.
 		p.oldestAsOf.Store(nil)
-		return 0, sqldb.ReportedIfDown(err)
+		return 0, p.store.RecordPoll(err)
 	}
 
 	var own, abandoned []backlog

@@ -83,7 +83,7 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 func (j *Job) Run(ctx context.Context) {
 	repeat := func(pass func(context.Context) error, pause time.Duration) {
 		for storage.Sleep(ctx, pause) {
-			j.reportFailure(ctx, sqldb.ReportedIfDown(pass(ctx)))
+			j.reportFailure(ctx, j.reconciler.Store.RecordPoll(pass(ctx)))
 		}
 	}
 

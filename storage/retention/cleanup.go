@@ -62,7 +62,7 @@ func (c VideoCleanup) pass(ctx context.Context) (failed error) {
 	for {
 		videos, err := sqldb.Collect(ctx, c.Store.DB.Snapshot, pgx.RowToStructByPos[deletedVideo], "cleanup_list_videos", after, c.Retention.Seconds())
 		if err != nil || len(videos) == 0 {
-			return cmp.Or(failed, sqldb.ReportedIfDown(err))
+			return cmp.Or(failed, c.Store.DB.RecordPoll(err))
 		}
 
 		for _, v := range videos {

@@ -177,7 +177,7 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	}
 
 	if idle {
-		return false, sqldb.ReportedIfDown(failed)
+		return false, s.store.RecordPoll(failed)
 	}
 	return more, failed
 }

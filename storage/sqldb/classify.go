@@ -163,14 +163,32 @@ func EndsSession(err error) bool {
 	}
 }
 
-// ReportedIfDown marks a connection failure as already logged, because the node's heartbeat logs database outages.
-// Background jobs use it when they poll for work, so that they do not all log the same outage. A refused login is
-// not marked: the heartbeat keeps its connection open, and would not notice that problem.
-func ReportedIfDown(err error) error {
-	if err != nil && EndsSession(err) {
-		return failurelog.ReportedError{Err: err}
+// RecordPoll records the result of a background job's search for work, in one log for all jobs. It returns err
+// marked as already logged, so that a job without work does not report that its work has failed.
+//
+// RecordPoll logs no connection failure, because the heartbeat logs outages. It does log a refused login: the
+// heartbeat keeps its connection open, and would not notice that problem.
+func (db *DB) RecordPoll(err error) error {
+	if err == nil {
+		db.polls.Record(nil)
+		return nil
 	}
-	return err
+
+	if !EndsSession(err) {
+		db.polls.Record(err)
+	}
+	return failurelog.ReportedError{Err: err}
+}
+
+// IsRejection reports whether the database refused a connection or a statement. Conflicts and timeouts are no
+// rejections, because load alone can cause them.
+func IsRejection(err error) bool {
+	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused {
+		return !errors.Is(err, context.DeadlineExceeded)
+	}
+
+	state := SQLState(err)
+	return state != "" && !isRestart(state) && !IsLockTimeout(err) && state != "57014" // query_canceled: statement_timeout
 }
 
 // IsThrottled reports whether CockroachDB limits open transactions because it has no valid licence.

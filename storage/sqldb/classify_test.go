@@ -111,6 +111,7 @@ func TestClassifyErrorsThatEndSession(t *testing.T) {
 		err := fmt.Errorf("wrapped: %w", &pgconn.PgError{Code: state})
 		require.Equal(t, ends, EndsSession(err), state)
 		require.Equal(t, state == "XXC02", IsThrottled(err), state)
+		require.Equal(t, state != "55P03" && state != "57014" && state != "", IsRejection(err), state)
 	}
 	require.True(t, EndsSession(io.EOF))
 	require.False(t, IsThrottled(io.EOF))

@@ -2,7 +2,6 @@ package sqldb
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/storage/failurelog"
 )
@@ -41,19 +42,22 @@ func TestExplainConditionKnowsEveryStatement(t *testing.T) {
 	require.Same(t, other, explainCondition(other))
 }
 
-func TestReportedIfDownDoesNotHideRefusedLogin(t *testing.T) {
+func TestRecordPollLogsRefusedLoginInsteadOfTheJob(t *testing.T) {
 	t.Parallel()
 	cfg, err := pgconn.ParseConfig("host=127.0.0.1")
 	require.NoError(t, err)
-	for cause, want := range map[error]bool{
-		net.ErrClosed:                  true,
-		&pgconn.PgError{Code: "57P03"}: true,  // cannot_connect_now
-		&pgconn.PgError{Code: "28P01"}: false, // invalid_password
-		&pgconn.PgError{Code: "53300"}: false, // too_many_connections
+	for cause, want := range map[error]int{
+		net.ErrClosed:                  0,
+		&pgconn.PgError{Code: "57P03"}: 0, // cannot_connect_now
+		&pgconn.PgError{Code: "28P01"}: 1, // invalid_password
+		&pgconn.PgError{Code: "53300"}: 1, // too_many_connections
 	} {
 		cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) { return nil, cause }
 		_, err := pgconn.ConnectConfig(t.Context(), cfg)
-		_, reported := errors.AsType[failurelog.ReportedError](ReportedIfDown(err))
-		require.Equal(t, want, reported, err)
+
+		core, lines := observer.New(zap.WarnLevel)
+		db := DB{polls: failurelog.New(zap.New(core), "", "")}
+		require.ErrorAs(t, db.RecordPoll(err), new(failurelog.ReportedError))
+		require.Equal(t, want, lines.Len(), err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/failurelog"
 	"likewise/storage/internal/pgsession"
 )
 
@@ -49,6 +50,7 @@ type DB struct {
 	tlsSource       TLSSource                 // for Config.URL; nil if that URL names no TLS files
 	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
+	polls           *failurelog.Log // see RecordPoll
 	Log             *zap.Logger
 	Timeouts        Timeouts
 	// Loops are background tasks, such as the heartbeat. sqlstore.Store.Run runs them until all
@@ -77,6 +79,7 @@ const (
 // Open connects, and checks that the database accepts writes. The caller closes the DB.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
 	db := &DB{clock: &storage.Clock{}, Log: cfg.Log, Timeouts: cfg.Timeouts}
+	db.polls = failurelog.New(cfg.Log, "the database rejects a background query", "background queries have stopped failing")
 
 	if err := db.openPools(ctx, cfg); err != nil {
 		db.Close()

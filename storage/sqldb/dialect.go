@@ -68,6 +68,9 @@ func (k PoolKind) reads() bool { return k == PoolRead || k == PoolFollower || k 
 const (
 	CommitSQL   = "COMMIT"
 	RollbackSQL = "ROLLBACK"
+
+	// CheckDeferredSQL runs the triggers and checks that PostgreSQL would otherwise run at COMMIT.
+	CheckDeferredSQL = "SET CONSTRAINTS ALL IMMEDIATE"
 )
 
 // queryer runs a single-row query.

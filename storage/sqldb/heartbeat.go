@@ -134,9 +134,9 @@ func (h *Heartbeat) markUp() {
 	h.status.Store(&next)
 }
 
-// outage returns the time since the last successful heartbeat, and the last error. It
+// Outage returns the time since the last successful heartbeat, and the last error. It
 // returns 0 and nil while the primary answers.
-func (h *Heartbeat) outage() (time.Duration, error) {
+func (h *Heartbeat) Outage() (time.Duration, error) {
 	if s := h.status.Load(); s.err != nil {
 		return time.Since(s.lastSuccess), s.err
 	}
@@ -186,14 +186,14 @@ const OutageGracePeriod = time.Second
 // Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
 // it is up. The heartbeat checks the primary several times a second.
 func (db *DB) Outage() time.Duration {
-	downtime, _ := db.Heartbeat.outage() // the heartbeat has logged the cause
+	downtime, _ := db.Heartbeat.Outage() // the heartbeat has logged the cause
 	return downtime
 }
 
 // Err returns an UnavailableError while the primary is down, so that callers can fail fast. A single timed-out
 // heartbeat counts as down. A false alarm is cheap, because the next successful heartbeat ends it.
 func (h *Heartbeat) Err() error {
-	if downtime, cause := h.outage(); downtime > h.timeout {
+	if downtime, cause := h.Outage(); downtime > h.timeout {
 		return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: cause}
 	}
 	return nil

@@ -128,18 +128,18 @@ func TestHeartbeatLoop(t *testing.T) {
 
 	bubble("reports the duration of an outage", func(t *testing.T, p heartbeatFixture) {
 		elapse(time.Minute)
-		duration, lastErr := p.outage()
+		duration, lastErr := p.Outage()
 		require.Zero(t, duration)
 		require.NoError(t, lastErr)
 		refused := errors.New("connection refused")
 		p.primary.configure(0, refused)
 		elapse(10 * time.Second)
-		duration, lastErr = p.outage()
+		duration, lastErr = p.Outage()
 		require.InDelta(t, 10*time.Second, duration, float64(2*heartbeatInterval))
 		require.ErrorIs(t, lastErr, refused)
 		p.primary.configure(0, nil)
 		elapse(time.Second)
-		_, lastErr = p.outage()
+		_, lastErr = p.Outage()
 		require.NoError(t, lastErr)
 	})
 

@@ -172,6 +172,16 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) { return s.DB.Now(ct
 // Identity returns a value that changes whenever the database may have lost writes, as in a restore.
 func (s *Store) Identity() string { return s.DB.Identity() }
 
+// WriteFailure returns how long the primary has been down or has rejected writes, and the last error.
+// It returns 0 and nil while writes work.
+func (s *Store) WriteFailure() (time.Duration, error) {
+	rejecting, rejection := s.runner.Failing()
+	if downtime, err := s.DB.Heartbeat.Outage(); downtime > rejecting {
+		return downtime, err
+	}
+	return rejecting, rejection
+}
+
 // Run commits the writes passed to Set until ctx ends. It then rejects new writes, commits the queued writes, and
 // returns nil. The second context, finish, limits that shutdown: if finish ends first, Run returns an error.
 func (s *Store) Run(ctx, finish context.Context) error {
@@ -184,6 +194,7 @@ func (s *Store) Run(ctx, finish context.Context) error {
 	for _, loop := range s.DB.Loops {
 		loops.Go(func() { loop(background) })
 	}
+	loops.Go(func() { s.runner.RunProbes(background) })
 
 	return s.committer.Run(ctx, finish)
 }

@@ -200,8 +200,8 @@ func fixedStatements(d *sqldb.Traits) []Statement {
 	return all
 }
 
-// postgresStatements returns the PostgreSQL-only statements that support connection poolers and find old
-// snapshots.
+// postgresStatements returns the PostgreSQL-only statements that support connection poolers and probes, and find
+// old snapshots.
 func postgresStatements(d *sqldb.Traits) []Statement {
 	if d.Name != sqldb.PostgreSQL {
 		return nil
@@ -217,6 +217,11 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 		Name:    "oldest snapshot",
 		Purpose: "Finds the oldest snapshot that keeps dead rows.",
 		SQL:     pgsession.OldestSnapshotSQL,
+	}, {
+		Kind:    kindTransaction,
+		Name:    "check deferred",
+		Purpose: "Runs deferred triggers before a probe is rolled back.",
+		SQL:     sqldb.CheckDeferredSQL,
 	}}
 
 	for _, pool := range d.PoolKinds() {

@@ -6,5 +6,6 @@
 //	fold.go       applies the rules for writes, without I/O: idempotency, video state, version, limits
 //	write.go      writes rows, changes and counter shards with COMMIT: the second round trip
 //	outcome.go    looks up a transaction whose COMMIT got no answer
+//	health.go     probes whether the database accepts writes, after it has rejected a transaction
 //	hotvideos.go  spreads a busy video's count over more counter shards
 package txn

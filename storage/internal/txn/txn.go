@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -24,6 +25,7 @@ type Runner struct {
 	keyLifetime time.Duration
 	coldSlot    func(storage.Slot) storage.Slot
 	detector    *hotDetector
+	failing     atomic.Pointer[failureSeries] // nil while writes work
 }
 
 // NewRunner returns a Runner. keyLifetime is how long idempotency keys are stored. coldSlot
@@ -107,15 +109,20 @@ func (r *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(
 
 	conn, err := r.db.Acquire(ctx, r.db.Writes)
 	if err != nil {
+		r.suspect(err)
 		return nil, &Error{Class: sqldb.Outage, Err: err} // any failure to connect is an outage, even a wrong password
 	}
 	defer r.db.Release(ctx, conn)
 
 	att, failure := r.runOn(ctx, conn, sets, stillWaiting)
 	if failure == nil {
+		if len(att.Plan.Changes) > 0 { // a transaction without changes commits even on a full disk
+			r.failing.Store(nil)
+		}
 		return att, nil
 	}
 
+	r.suspect(failure.Err)
 	if failure.Class == sqldb.Outage && sqldb.EndsSession(failure.Err) {
 		_ = conn.Conn().Close(ctx) // do not reuse the connection: its server may, for example, have become read-only
 	}
@@ -261,12 +268,7 @@ func (r *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	succeeded := 0 // counts the statements that have succeeded, up to and including COMMIT
 	done := func() { succeeded++ }
 
-	batch := &pgx.Batch{}
-	att.queueRows(batch, texts, done)
-	att.queueChanges(batch, texts, done)
-	att.queueShards(batch, texts, done)
-	r.queueRecords(batch, texts, att, done)
-
+	batch := r.writeBatch(texts, att, done)
 	writes := batch.Len()
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(done))
 
@@ -285,6 +287,16 @@ func (r *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	default:
 		return sqldb.Committed, err
 	}
+}
+
+// writeBatch returns the statements that store an attempt's plan. done is called for each statement that succeeds.
+func (r *Runner) writeBatch(texts sqldb.Statements, att *Attempt, done func()) *pgx.Batch {
+	batch := &pgx.Batch{}
+	att.queueRows(batch, texts, done)
+	att.queueChanges(batch, texts, done)
+	att.queueShards(batch, texts, done)
+	r.queueRecords(batch, texts, att, done)
+	return batch
 }
 
 // UnlockedSlots returns the given slots that no transaction has locked for writing. It does not wait,

@@ -254,6 +254,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		Registerer:  n.registry,
 		Gatherer:    n.registry,
 	}
+	deps.WriteFailure = n.store.WriteFailure
 	deps.DescribeDatabase = n.describeDatabase
 	if n.traces != nil {
 		deps.Tracer = n.traces.Tracer("likewise")
