@@ -45,7 +45,7 @@ func TestInterruptedCommandsPrintTotals(t *testing.T) {
 		`0 videos checked, 0 differ\nlikewise: interrupted\n$`:                          {"verify", "--all"},
 		`2 videos checked, 1 wrong\nlikewise: interrupted; continue with --after=vv\n$`: {"reconcile", "--all", "--dry-run"},
 		`\n\d+ reactions exported\nlikewise: interrupted\n$`:                            {"export"},
-		`1 rejected, in .* s\nlikewise: interrupted; repeat the command`:                {"import", writeCSV("bad.csv", "bob,v,LOVE,\nbob,v,LIKE,\n")},
+		`1 rejected, .* s\nlikewise: interrupted; repeat the command`:                   {"import", writeCSV("bad.csv", "bob,v,LOVE,\nbob,v,LIKE,\n")},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		out := &interruptingWriter{interrupt: cancel}

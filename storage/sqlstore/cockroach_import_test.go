@@ -48,7 +48,7 @@ func TestCockroachImportWritesOneSlotOfARegionAtATime(t *testing.T) { // R42, R5
 
 	background := regexp.MustCompile(`^$|^SELECT clock_timestamp|placements|AS OF SYSTEM TIME`)
 	trips := slices.DeleteFunc(e.RoundTrips()[before:], func(trip []string) bool { return len(trip) == 1 && background.MatchString(trip[0]) })
-	require.Len(t, trips, 2*len(slots)+7, "two for each slot, and seven to check erasures and store the progress")
+	require.Len(t, trips, 2*len(slots)+9, "two for each slot, and nine to check erasures and tombstones, and to store the progress")
 	for _, region := range []string{"eu", "us", "ap"} {
 		var steps []string
 		for _, statement := range e.Sent() {

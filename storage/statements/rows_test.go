@@ -49,6 +49,7 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	db.sendRareStatements()
 	db.countAsynchronously()
 	db.deleteOldRows()
+	db.send("transfer_find_swept", time.Time{}) // needs the cursors of the sweeper
 
 	most, problems := db.results()
 	for _, name := range slices.Sorted(maps.Keys(db.declared)) {

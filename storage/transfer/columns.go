@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
@@ -121,6 +122,45 @@ func (f Format) checkOnlyLikes(first []string, positions []int) error {
 		}
 	}
 	return nil
+}
+
+// UnusedDates returns the name or position of a column that seems to hold dates, if the import reads no times from
+// the file. Otherwise it returns "". It tries each of the first columns as created_at, on the first lines.
+func (f Format) UnusedDates(file io.ReaderAt) string {
+	const maxColumns, maxLines = 40, 100
+	if _, chosen := f.Columns["created_at"]; chosen {
+		return ""
+	}
+
+	date := regexp.MustCompile(`^\d+[-/.]\d\d?[-/.]\d+($|[ T])|^1\d{9}(\d{3})*($|\.)`)
+	findDate := func(format Format) (header []string, found bool) {
+		for l := range format.lines(file, reactionColumns()) {
+			if l.number > maxLines {
+				break
+			}
+			if date.MatchString(l.fields[3]) {
+				return l.header, true
+			}
+		}
+		return nil, false
+	}
+	if _, used := findDate(f); used {
+		return ""
+	}
+
+	for i := range maxColumns {
+		trial := f
+		trial.Columns = map[string]string{"created_at": strconv.Itoa(i + 1)}
+		maps.Copy(trial.Columns, f.Columns)
+
+		switch header, found := findDate(trial); {
+		case found && i < len(header):
+			return header[i]
+		case found:
+			return trial.Columns["created_at"]
+		}
+	}
+	return ""
 }
 
 // isHeader reports whether the file's first line holds column names. It fails if that is unclear, because a wrong

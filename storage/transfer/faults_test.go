@@ -32,7 +32,7 @@ func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	const state = "SELECT sum(hashtext(r::TEXT)) + (SELECT count(*) FROM changes) FROM reactions AS r"
 	before := db.number(state)
 	_, _, err := importText(t.Context(), Importer{Store: db.store}, largeFile())
-	require.ErrorIs(t, err, ErrImportedBefore)
+	require.ErrorIs(t, err, ErrRevives)
 	sum, _, err = importText(t.Context(), Importer{Store: db.store, Again: true}, largeFile())
 	require.NoError(t, err)
 	require.Equal(t, Summary{Unchanged: largeLines}, sum)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"sort"
 	"strings"
@@ -34,7 +35,10 @@ const (
 	BatchLines = 1024
 )
 
-var errDeleted = errors.New("the video is deleted: restore it first")
+var (
+	errDeleted    = errors.New("the video is deleted: restore it first")
+	errWasDeleted = errors.New("rejected earlier, because the video was deleted: restore it, and add --again")
+)
 
 // Importer imports reactions from CSV or JSON lines files. Store, SlotOf, Reject and Progress are required.
 type Importer struct {
@@ -42,7 +46,8 @@ type Importer struct {
 	Store  *sqlstore.Store
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
 	Format Format
-	// Again allows importing a file a second time. That can bring back reactions that users have removed since.
+	// Again allows importing a file a second time, and continuing an import after tombstones have expired. Both can
+	// bring back reactions that users have removed since.
 	Again bool
 	// Overwrite makes the file replace stored reactions even if they are newer than the file's lines. Reactions made
 	// after the import first started still stay.
@@ -79,7 +84,11 @@ type Summary struct {
 	Lost      int `json:"lost"`      // the part of Unchanged where the database kept a different reaction
 	Erased    int `json:"erased"`    // the line predates the erasure of its user's data
 	Skipped   int `json:"skipped"`   // an earlier import of the file had finished the line
-	Rejected  int `json:"rejected"`
+	Rejected  int `json:"rejected"`  // includes the lines that an earlier import of the file rejected
+
+	// Conflicting counts the lines that contradict an earlier line of the same video and user. These lines also have
+	// one of the results above.
+	Conflicting int `json:"conflicting"`
 }
 
 // run is the state of one import.
@@ -87,14 +96,16 @@ type run struct {
 	Importer
 	Summary
 	hash        string
-	identity    string // changes when the database is restarted or restored
-	lastLine    int    // the last line that an earlier import finished
-	maybeStored int    // how many of the next reactions an interrupted import may have stored
-	now         time.Time
+	identity    string    // changes when the database is restarted or restored
+	lastLine    int       // the last line that an earlier import finished
+	maybeStored int       // how many of the next reactions an interrupted import may have stored
 	started     time.Time // when the import began; a resumed import keeps the original time
-	newest      newestLines
+	superseded  *os.File  // has the byte 1 at offset n if line n loses against another line
 	states      []stateLine
 	limiter     *rate.Limiter // its burst is the size of a batch
+
+	// deleted holds the range of lines that the import has rejected for each deleted video. It is part of the stored progress.
+	deleted map[storage.VideoID]lineRange
 
 	// groupOf maps each slot to a group of slots. The import writes different groups concurrently, and the batches
 	// within a group one at a time.
@@ -102,6 +113,8 @@ type run struct {
 	// batchSlots is the number of consecutive slots that may share a batch.
 	batchSlots storage.Slot
 }
+
+type lineRange struct{ First, Last int }
 
 // Import imports a file, or resumes an interrupted import of the same file. It resumes only if the file's content
 // and the options for interpreting it are unchanged.
@@ -118,7 +131,13 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
 	}
-	if err := r.findNewest(ctx, file); err != nil {
+
+	if r.superseded, err = TempFile(); err != nil {
+		return Summary{}, err
+	}
+	defer r.superseded.Close()
+
+	if err := r.findSuperseded(ctx, file); err != nil {
 		return Summary{}, err
 	}
 	r.chooseGroups(ctx)
@@ -152,7 +171,7 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 }
 
 func (im Importer) newRun() *run {
-	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines)}
+	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines), deleted: map[storage.VideoID]lineRange{}}
 	if im.Rate > 0 {
 		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/10, BatchLines))
 	}
@@ -180,12 +199,20 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 			continue
 		}
 
-		switch set, invalid := r.toSet(l); {
+		superseded, err := r.isSuperseded(l.number)
+		if err != nil {
+			return nil, err
+		}
+
+		set, invalid := r.toSet(l)
+		switch deleted := r.deleted[set.Video]; {
 		case invalid != nil:
 			r.reject(l.number, invalid)
+		case deleted.First <= l.number && l.number <= deleted.Last && !superseded:
+			r.reject(l.number, errWasDeleted)
 		case l.number <= r.lastLine:
 			r.Skipped++
-		case r.newest.supersede(l.number, set):
+		case superseded:
 			r.Unchanged++
 		default:
 			set.Slot = r.SlotOf(set.Video, set.User)
@@ -193,18 +220,14 @@ func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 		}
 	}
 
-	slices.SortFunc(chunk, func(a, b Write) int {
-		if order := r.compareWrites(&a.Set, &b.Set); order != 0 {
-			return order
-		}
-		return cmp.Or(b.Set.ImportedTime.Compare(a.Set.ImportedTime), a.Line-b.Line)
-	})
+	slices.SortFunc(chunk, func(a, b Write) int { return r.compareWrites(&a.Set, &b.Set) })
 	return chunk, nil
 }
 
 // toSet validates an imported line and converts it to a write. The caller must fill in the slot.
 func (r *run) toSet(l line) (storage.Set, error) {
-	set, invalid := r.Format.toSet(l.fields, r.now)
+	// Every run of an import must reject the same lines, so "in the future" means after the first start.
+	set, invalid := r.Format.toSet(l.fields, r.started)
 	set.DryRun = r.DryRun
 	if r.Overwrite {
 		set.ReplaceBefore = r.started
@@ -214,6 +237,10 @@ func (r *run) toSet(l line) (storage.Set, error) {
 
 // writeChunk stores imported reactions, and runs readAhead concurrently with their commits.
 func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() error) error {
+	if err := r.checkTombstones(ctx); err != nil {
+		return err
+	}
+
 	erased, err := r.erasedAmong(ctx, chunk)
 	if err != nil {
 		return err
@@ -229,18 +256,15 @@ func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() er
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
 
-	// Keep only the newest line for each video and user. The chunk is sorted so that this line comes first.
-	chunk = slices.CompactFunc(kept, func(a, b Write) bool { return r.compareWrites(&a.Set, &b.Set) == 0 })
-	r.Unchanged += len(kept) - len(chunk)
-
-	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
+	if err := r.commitAll(ctx, kept, readAhead); err != nil {
 		return err
 	}
 
-	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
+	// An erasure or the sweeper may have run during the writes.
+	if erased, err = r.erasedAmong(ctx, kept); err != nil {
 		return err
 	}
-	return r.restartErasures(ctx, chunk, erased)
+	return cmp.Or(r.restartErasures(ctx, kept, erased), r.checkTombstones(ctx))
 }
 
 // restartErasures repeats the erasure of each user who has an erased reaction in stored. An erasure that ran
@@ -324,6 +348,8 @@ func (r *run) reject(line int, reason error) {
 // count adds a finished write to the summary, and reports it.
 func (r *run) count(w Write) {
 	if w.refused {
+		lines := r.deleted[w.Set.Video]
+		r.deleted[w.Set.Video] = lineRange{min(cmp.Or(lines.First, w.Line), w.Line), max(lines.Last, w.Line)}
 		r.reject(w.Line, errDeleted)
 		return
 	}

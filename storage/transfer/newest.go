@@ -1,74 +1,122 @@
 package transfer
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"io"
+	"os"
 
 	"likewise/storage"
 	"likewise/storage/guard"
 )
 
-// newestLines holds the newest line of a file for each (video, user). At equal times, it holds the first line.
+// partitionBytes is the share of an imported file whose lines the import compares in memory at once.
+const partitionBytes = 16 << 20
+
+// candidate is a valid line, reduced to the fields that decide between the lines of one video and user.
+type candidate struct {
+	Key             [16]byte // a hash of the video and the user
+	Line, UnixMicro int64    // UnixMicro is 0 for a line without a time
+	Reaction        storage.Reaction
+}
+
+// TempFile creates a file without a name, so that even a killed import leaves no file behind.
+func TempFile() (*os.File, error) {
+	file, err := os.CreateTemp("", "likewise-import-")
+	if err != nil {
+		return nil, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
+	}
+
+	os.Remove(file.Name()) // the open file stays usable
+	return file, nil
+}
+
+// findSuperseded reads the whole file before the import writes. It marks all lines of a video and user as superseded,
+// except for the newest line. The database cannot choose that line: NONE stores no time, Overwrite ignores the stored
+// time, and at equal times the stored reaction wins.
 //
-// If a file has several lines for one pair, the newest must win. Usually the stored row's timestamp ensures that,
-// and the pair needs no entry here. But Importer.Overwrite ignores that timestamp, and a line with NONE does not
-// store its time. In these two cases, the import uses this map to skip the older lines.
-type newestLines map[keyHash]struct {
-	number    int
-	unixMicro int64
-}
+// To bound its memory, findSuperseded partitions the lines by their key into temporary files.
+func (r *run) findSuperseded(ctx context.Context, file *io.SectionReader) error {
+	var partitions []*bufio.ReadWriter
+	for range 1 + file.Size()/partitionBytes {
+		temp, err := TempFile()
+		if err != nil {
+			return err
+		}
+		defer temp.Close()
 
-// keyHash identifies a (video, user) in less memory than the ids.
-type keyHash [16]byte
-
-func hashKey(set storage.Set) keyHash {
-	// The NUL separator is unambiguous, because a video id has no control characters.
-	sum := sha256.Sum256([]byte(string(set.Video) + "\x00" + string(set.User)))
-	return keyHash(sum[:])
-}
-
-// add records a line if it is the newest so far for its (video, user). To save memory, add ignores a pair until one
-// of its lines sets NONE or is imported with Overwrite. For other lines, the write itself keeps the newest reaction.
-func (n newestLines) add(number int, set storage.Set) {
-	needed := set.Desired == storage.None || !set.ReplaceBefore.IsZero()
-	if !needed && len(n) == 0 {
-		return
+		// The writer has its own offset, so the reader starts at the beginning of the file.
+		partitions = append(partitions, bufio.NewReadWriter(bufio.NewReader(temp), bufio.NewWriter(io.NewOffsetWriter(temp, 0))))
 	}
 
-	key := hashKey(set)
-	at := set.ImportedTime.UnixMicro()
-	if newest, found := n[key]; found && at > newest.unixMicro || !found && needed {
-		newest.number = number
-		newest.unixMicro = at
-		n[key] = newest
-	}
-}
-
-// supersede reports whether the import must skip a line, because the file has a newer line for the same video and
-// user. At equal times, the first line counts as newer.
-func (n newestLines) supersede(number int, set storage.Set) bool {
-	if len(n) == 0 || !guard.NewestLine {
-		return false
-	}
-
-	newest, found := n[hashKey(set)]
-	at := set.ImportedTime.UnixMicro()
-	return found && (at < newest.unixMicro || at == newest.unixMicro && number > newest.number)
-}
-
-// findNewest reads the whole file before the import writes, and records in r.newest which line is the newest for a
-// video and user. The import can then skip outdated lines.
-func (r *run) findNewest(ctx context.Context, file io.ReaderAt) error {
-	r.newest = newestLines{}
 	for l, err := range r.Format.lines(file, reactionColumns()) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		if set, invalid := r.toSet(l); invalid == nil {
-			r.newest.add(l.number, set)
+
+		set, invalid := r.toSet(l)
+		if invalid != nil {
+			continue
+		}
+
+		// The NUL separator is unambiguous, because a video id has no control characters.
+		hash := sha256.Sum256([]byte(string(set.Video) + "\x00" + string(set.User)))
+		partition := partitions[int(binary.BigEndian.Uint16(hash[:]))%len(partitions)]
+		entry := candidate{[16]byte(hash[:]), int64(l.number), set.ImportedTime.UnixMicro(), set.Desired}
+		_ = binary.Write(partition, binary.BigEndian, entry) // Flush returns the error
+	}
+
+	for _, partition := range partitions {
+		if err := cmp.Or(partition.Flush(), r.markSuperseded(partition), ctx.Err()); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// markSuperseded compares the lines of one partition. A later line wins, unless it has a time and that time is older.
+func (r *run) markSuperseded(partition io.Reader) error {
+	newest := map[[16]byte]candidate{}
+	for {
+		var later candidate
+		if err := binary.Read(partition, binary.BigEndian, &later); err != nil {
+			return ignoreEOF(err)
+		}
+
+		earlier, found := newest[later.Key]
+		loser := later
+		if later.UnixMicro == 0 || later.UnixMicro >= earlier.UnixMicro {
+			newest[later.Key] = later
+			loser = earlier
+		}
+		if !found {
+			continue
+		}
+
+		if later.Reaction != earlier.Reaction {
+			r.Conflicting++
+		}
+		if _, err := r.superseded.WriteAt([]byte{1}, loser.Line); err != nil {
+			return err
+		}
+	}
+}
+
+// isSuperseded reports whether the file has a newer line for the same video and user.
+func (r *run) isSuperseded(line int) (bool, error) {
+	mark := []byte{0}
+	_, err := r.superseded.ReadAt(mark, int64(line))
+	return mark[0] == 1 && guard.NewestLine, ignoreEOF(err)
+}
+
+func ignoreEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }

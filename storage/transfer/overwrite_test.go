@@ -5,11 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/erasure"
+	"likewise/storage/retention"
 	"likewise/storage/storagetest"
 )
 
@@ -67,17 +71,24 @@ func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
 	require.Equal(t, 1, db.loadWith(Importer{Overwrite: true, Again: true}, file).Changed, "Again is a new start")
 }
 
-// continueOverwriteAfterClick interrupts an overwriting import before ann's like, lets ann dislike, and continues the import.
-func continueOverwriteAfterClick(t *testing.T) storage.Reaction {
+const interruptedFile = "bob,cat,1,2020-01-01\nann,cat,1,2020-01-01"
+
+// interruptOverwrite interrupts an overwriting import before ann's like, and lets ann dislike.
+func interruptOverwrite(t *testing.T) database {
 	t.Helper()
 	db := newDatabase(t)
-	const file = "bob,cat,1,2020-01-01\nann,cat,1,2020-01-01"
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Write) { interrupt() }}, header+file)
+	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Write) { interrupt() }}, header+interruptedFile)
 	require.ErrorIs(t, err, context.Canceled)
 	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
-	db.loadWith(Importer{Overwrite: true}, file)
+	return db
+}
+
+func continueOverwriteAfterClick(t *testing.T) storage.Reaction {
+	t.Helper()
+	db := interruptOverwrite(t)
+	db.loadWith(Importer{Overwrite: true}, interruptedFile)
 	return db.reactionOf("ann")
 }
 
@@ -87,15 +98,34 @@ func TestOverwriteKeepsClickAfterFirstStart(t *testing.T) {
 	require.Equal(t, storage.Dislike, continueOverwriteAfterClick(t))
 }
 
+// R58
+func TestImportNeedsAgainAfterTombstoneExpired(t *testing.T) {
+	t.Parallel()
+	db := interruptOverwrite(t)
+	storagetest.Write(t, db.store, "cat", "ann", storage.None)
+	storagetest.AwaitSnapshot(t, db.store.DB)
+	sweep := retention.Config{Changes: time.Hour, Tombstones: time.Microsecond, Rate: 50_000, Slots: storage.AllSlots, Log: zap.NewNop()}
+	storagetest.RunJob(t, retention.New(db.store.DB, sweep).Run)
+	wait.Until(t, "the tombstone is deleted", func() bool { return db.number("SELECT count(*) FROM reactions") == 1 })
+
+	_, _, err := importText(t.Context(), Importer{Store: db.store, Overwrite: true}, header+interruptedFile)
+	require.ErrorIs(t, err, ErrRevives)
+	require.Equal(t, storage.None, db.reactionOf("ann"))
+
+	db.loadWith(Importer{}, "cy,cat,1,") // a later import is not refused
+	db.loadWith(Importer{Overwrite: true, Again: true}, interruptedFile)
+	require.Equal(t, storage.Like, db.reactionOf("ann"))
+}
+
 // importInTwoChunks imports two lines of each of four users, and returns the users' reactions. The newest lines have
-// NONE, DISLIKE, LIKE and LIKE.
+// NONE, DISLIKE, LIKE and DISLIKE. The spaces give the file two partitions.
 func importInTwoChunks(t *testing.T, im Importer) []storage.Reaction {
 	t.Helper()
 	db := newDatabase(t)
-	im.Rate = largeRate
+	im.Rate = 3 // the lines in a chunk
 	db.loadWith(im, "ann,cat,NONE,2021-01-01\nbob,cat,-1,2021-01-01\ncy,cat,NONE,2021-01-01\ndi,cat,1,2021-01-01\n"+
-		strings.Repeat("other,cat,1,2020-01-01\n", largeChunk)+
-		"ann,cat,1,2020-01-01\nbob,cat,1,2020-01-01\ncy,cat,1,2022-01-01\ndi,cat,-1,2021-01-01")
+		"other,cat,1,"+strings.Repeat(" ", partitionBytes)+"\n"+
+		"ann,cat,1,2020-01-01\nbob,cat,1,2020-01-01\ncy,cat,1,\ndi,cat,-1,2021-01-01")
 	return []storage.Reaction{db.reactionOf("ann"), db.reactionOf("bob"), db.reactionOf("cy"), db.reactionOf("di")}
 }
 
@@ -103,6 +133,6 @@ func importInTwoChunks(t *testing.T, im Importer) []storage.Reaction {
 func TestNewestLineWinsAcrossChunks(t *testing.T) {
 	t.Parallel()
 	for _, im := range []Importer{{}, {Overwrite: true}} {
-		require.Equal(t, []storage.Reaction{storage.None, storage.Dislike, storage.Like, storage.Like}, importInTwoChunks(t, im), "overwrite: %t", im.Overwrite)
+		require.Equal(t, []storage.Reaction{storage.None, storage.Dislike, storage.Like, storage.Dislike}, importInTwoChunks(t, im), "overwrite: %t", im.Overwrite)
 	}
 }

@@ -22,9 +22,9 @@ import (
 // script can safely retry. A later import of that file is probably a mistake, and fails.
 const repeatWindow = 24 * time.Hour
 
-// ErrImportedBefore means that the file was already imported. Another import could bring back
-// reactions that users have undone since.
-var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
+// ErrRevives means that the file was already imported, or that an unfinished import has outlasted tombstones.
+// Importer.Again accepts the risk.
+var ErrRevives = errors.New("the import may bring back reactions that users have undone since")
 
 // errRollBack ends a dry run's transaction without a commit.
 var errRollBack = errors.New("roll back")
@@ -49,9 +49,10 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 	r.identity = r.Store.Identity()
 
 	var finished bool
+	var now time.Time
 	err = r.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error {
-			return row.Scan(&r.started, &r.lastLine, &finished, &r.now)
+			return row.Scan(&r.started, &r.lastLine, &r.deleted, &finished, &now)
 		})
 		if r.DryRun {
 			return cmp.Or(tx.Flush(ctx), errRollBack)
@@ -62,18 +63,28 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 	switch {
 	case err != nil && !errors.Is(err, errRollBack):
 		return err
-	case finished && r.now.Sub(r.started) > repeatWindow:
-		return fmt.Errorf("this file was imported at %s: %w", r.started.UTC().Format(time.RFC3339), ErrImportedBefore)
+	case finished && now.Sub(r.started) > repeatWindow:
+		return fmt.Errorf("this file was imported at %s: %w", r.started.UTC().Format(time.RFC3339), ErrRevives)
 	case finished:
 		r.lastLine = math.MaxInt
-	case r.started.Before(r.now) || r.Again:
+	case r.started.Before(now) || r.Again:
 		r.maybeStored = chunkLines
 	}
 
 	if !guard.ImportStart {
-		r.started = r.now
+		r.started = now
 	}
 	return nil
+}
+
+// checkTombstones fails if the sweeper has deleted the tombstone of an undo from after the import's first start.
+// Only that tombstone kept the import from storing the reaction again.
+func (r *run) checkTombstones(ctx context.Context) error {
+	swept, err := sqldb.Collect(ctx, r.Store.DB.Read, pgx.RowTo[bool], "transfer_find_swept", r.started)
+	if err != nil || !swept[0] || r.Again {
+		return err
+	}
+	return fmt.Errorf("this import began at %s, more than --tombstone-lifetime ago: %w", r.started.UTC().Format(time.RFC3339), ErrRevives)
 }
 
 // saveProgress stores the number of the file's last imported line, so that an interrupted import can
@@ -87,7 +98,7 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 		if err := r.checkIdentity(ctx, tx); err != nil {
 			return err
 		}
-		tx.Queue("transfer_save_progress", r.hash, line, line == 0)
+		tx.Queue("transfer_save_progress", r.hash, line, line == 0, r.deleted)
 		return nil
 	})
 }

@@ -29,6 +29,7 @@ type line struct {
 	number  int
 	fields  fields
 	problem error
+	header  []string // the names of all the file's columns, or nil
 }
 
 // record is a line of a delimited file, before the import picks its columns. A NULL is an empty value.
@@ -261,6 +262,7 @@ func (f Format) tableReader(next func() (record, error), columns []column) (func
 		for err == nil && r.problem == nil && holdsNoData(r.values) {
 			r, err = next()
 		}
+		r.header = header
 
 		if len(r.values) != len(first.values) && r.problem == nil {
 			r.problem = fmt.Errorf("want %d columns as in the first line, have %d", len(first.values), len(r.values))
@@ -317,7 +319,7 @@ func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (fu
 		}
 
 		object, problem := parseObject(text)
-		l := line{number: number, problem: problem}
+		l := line{number: number, problem: problem, header: keys}
 
 		var added []string // later objects may have keys that the first one omits
 		for key := range object {

@@ -99,7 +99,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	require.Equal(t, Summary{Unchanged: 1, Lost: 1, Erased: 1}, db.load(file))
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
 	require.Equal(t, Summary{Skipped: 2}, db.load(file))
-	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01T00:00:00+0200", "1,2020-06-01 00:00:00", "1,2022-01-01\nann,cat,-1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
+	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01T00:00:00+0200", "1,2020-06-01 00:00:00", "-1,2022-01-01\nann,cat,1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
 		db.load(header + "ann,cat," + line)
 	}
 	require.Equal(t, header+"ann,cat,LIKE,2022-01-01T00:00:00Z\n", db.export("csv"))

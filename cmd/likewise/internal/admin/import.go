@@ -27,7 +27,7 @@ type Import struct {
 	Totals    bool `help:"Read video_id, likes and dislikes, and store these totals as reactions of made-up users."`
 	DryRun    bool `help:"Store nothing. Show the first lines as they were understood, and what would change."`
 	Overwrite bool `help:"Let the file win against every reaction from before the import's first start, whatever the times in the file."`
-	Again     bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
+	Again     bool `help:"Import a file that was imported before, or continue an old import. Reactions that users have undone since may come back."`
 	Rate      int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
 	FormatFlags
 	cli.DatabaseFlags
@@ -110,6 +110,10 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 			c.printPlan(std.Err, plan)
 		})
 	} else {
+		if column := importer.Format.UnusedDates(file); column != "" {
+			bar.Clear()
+			fmt.Fprintf(std.Err, "warning: column %q seems to hold dates, but is unused: add --columns created_at=%[1]q\n", column)
+		}
 		summary, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
 	}
 
@@ -120,7 +124,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	switch {
 	case errors.Is(err, transfer.ErrFormat):
 		return cli.WithStatus(cli.StatusUsage, err)
-	case errors.Is(err, transfer.ErrImportedBefore):
+	case errors.Is(err, transfer.ErrRevives):
 		return cli.WithStatus(cli.StatusRefused, fmt.Errorf("%w; add --again to accept that", err))
 	case err != nil:
 		err = fmt.Errorf("%w; repeat the command to continue the import", explain(ctx, err))
@@ -157,8 +161,8 @@ func (c *Import) printSummary(w io.Writer, summary transfer.Summary, elapsed tim
 		verb = "would change"
 	}
 
-	_, err := fmt.Fprintf(w, "%d %s, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
-		summary.Changed, verb, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, elapsed.Seconds())
+	_, err := fmt.Fprintf(w, "%d %s, %d unchanged, %d of erased users, %d done earlier, %d rejected, %d conflicting, in %.1f s\n",
+		summary.Changed, verb, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, summary.Conflicting, elapsed.Seconds())
 	return err
 }
 
@@ -218,10 +222,9 @@ func openSeekable(name string) (file *os.File, size int64, err error) {
 		}
 	}
 
-	if file, err = os.CreateTemp("", "likewise-import-"); err != nil {
+	if file, err = transfer.TempFile(); err != nil {
 		return nil, 0, err
 	}
-	os.Remove(file.Name()) // the open file stays readable, and a killed import leaves no file behind
 
 	if size, err = io.Copy(file, content); err != nil {
 		file.Close()

@@ -195,11 +195,12 @@ CREATE TABLE IF NOT EXISTS public.likewise_merges (
     CONSTRAINT likewise_merges_pkey PRIMARY KEY (new_hash, old_hash, merged_at)
 );
 
--- One row for each imported file. An interrupted import continues after last_line.
+-- One row for each imported file. An interrupted import continues after last_line. deleted maps each deleted video to the range of lines that the import rejected.
 CREATE TABLE IF NOT EXISTS public.likewise_imports (
     file_hash  TEXT COLLATE "C"     NOT NULL,
     started_at TIMESTAMPTZ NOT NULL,
     last_line  INT8        NOT NULL,
+    deleted    JSONB       NOT NULL DEFAULT '{}',
     finished   BOOL        NOT NULL,
     CONSTRAINT likewise_imports_pkey PRIMARY KEY (file_hash)
 );
@@ -231,7 +232,7 @@ SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'euro
 
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, '38f6cabefe9153d0')
+VALUES (1, 1, '301d17f612fe01da')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
