@@ -48,6 +48,9 @@ func (c *codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	if !ok {
 		return nil, errNotProto
 	}
+	if cap(dst) > 2*replyBufferBytes {
+		dst = nil // a small reply to a slow client must not hold the buffer of an earlier, large reply
+	}
 	return c.encode(dst, msg)
 }
 

@@ -1,14 +1,15 @@
 package gateway
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 )
@@ -143,8 +144,7 @@ func (w *jsonWriter) int64(prefix string, n int64) {
 func (w *jsonWriter) string(prefix, s string) {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted, _ := json.Marshal(s) // a string cannot fail
-			w.raw(prefix, string(quoted))
+			w.message(prefix, wrapperspb.String(strings.ToValidUTF8(s, "\uFFFD"))) // encoding/json would write "<" as six bytes
 			return
 		}
 	}

@@ -73,7 +73,8 @@ func (l listener) Accept() (net.Conn, error) {
 	}
 }
 
-// tlsMeter charges for input that yields no plaintext. crypto/tls buffers a handshake message of up to 256 KiB.
+// tlsMeter limits input that yields no plaintext. Even after the handshake, crypto/tls parses a handshake message of
+// up to 256 KiB before rejecting it.
 type tlsMeter struct {
 	net.Conn
 	owner *conn
@@ -92,7 +93,8 @@ func (m tlsMeter) Read(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	if c.encrypted > maxRecordBytes+2*freeBufferBytes {
-		c.set(&c.buffers, max(c.buffers, 2*c.encrypted))
+		c.budget.dropped.Inc()
+		return 0, net.ErrClosed
 	}
 	return n, err
 }

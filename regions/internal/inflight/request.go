@@ -70,14 +70,32 @@ type request struct {
 }
 
 func (r *request) Read(p []byte) (int, error) {
+	held := r.held
+	if pooled := pooledBytes(r.original.URL.Path); pooled > 0 {
+		r.conn.set(&r.held, held+pooled)
+	}
+
 	n, err := r.ReadCloser.Read(p)
-	r.conn.set(&r.held, r.held+3*n) // a growing buffer, and the decoded message
+	r.conn.set(&r.held, held+3*n) // a growing buffer, and the decoded message
 
 	// net/http stores even undeclared trailers (headers that follow the body) of HTTP/1.1. No handler reads trailers.
 	if r.original.ProtoMajor == 1 {
 		r.original.Trailer = nil
 	}
 	return n, err
+}
+
+// pooledBytes estimates the buffer that Connect holds while it waits for a body. Connect reuses the buffers of a
+// procedure's replies, so that buffer can be as large as the largest reply.
+func pooledBytes(path string) int {
+	switch strings.TrimPrefix(path, "/likewise.v1.ReactionService/") {
+	case "ExportMyData":
+		return 1000 * videoBytes
+	case "BatchGetCounts", "BatchGetReactions", "ListMyReactions", "WatchCounts":
+		return rpc.MaxBatch * videoBytes
+	default:
+		return 0
+	}
 }
 
 // Handler charges each request until net/http has sent the reply.
