@@ -59,5 +59,5 @@ func TestImageServesALikeAsUnprivilegedUser(t *testing.T) {
 	bash(t, "buildah run node -- likewise set cat LIKE --user alice")
 	require.Contains(t, bash(t, "buildah run node -- likewise counts cat --json"), `"likes": "1"`)
 	require.Contains(t, bash(t, "buildah run node -- likewise export --format jsonl | buildah run node -- likewise import -"), "1 unchanged",
-		"the import of a pipe needs /tmp")
+		"an import needs /tmp")
 }

@@ -102,8 +102,8 @@ func request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Re
 	}
 	own := Receipt{key.id(), key.hash(user), now}
 
-	// A merge into the user can succeed until the erasure is stored. So read the merges again after storing the
-	// erasure, and include merges from after the cutoff.
+	// A merge into the user can succeed until the erasure is stored. So the loop reads the merges again after storing
+	// the erasure, and ends when it finds no new merge. A time in the far future includes the merges after the cutoff.
 	for {
 		merged, err := mergedReceipts(ctx, db, own, now.AddDate(1, 0, 0))
 		if err != nil {
@@ -142,7 +142,8 @@ func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
 		return err
 	}
 
-	// The stored cutoff is later, and stays. If a restore has removed that cutoff, a zero time would cover every reaction.
+	// The database keeps the later of two cutoffs, so 1970 leaves the stored cutoff unchanged. The zero time is unsafe:
+	// if a restore has removed the erasure's row, the Job would read the zero time as "undo every reaction".
 	return requestAgain(ctx, db, Receipt{hash: key.hash(user), Cutoff: time.Unix(0, 0)}, user)
 }
 

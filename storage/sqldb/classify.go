@@ -180,7 +180,7 @@ func (db *DB) RecordPoll(err error) error {
 	return failurelog.ReportedError{Err: err}
 }
 
-// IsRejection reports whether the database refused a connection or a statement. Conflicts and timeouts are no
+// IsRejection reports whether the database refused a connection or a statement. Conflicts and timeouts are not
 // rejections, because load alone can cause them.
 func IsRejection(err error) bool {
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused {

@@ -175,8 +175,8 @@ func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]r
 	return sqldb.Collect(ctx, s.DB.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
 }
 
-// minPageSearch is the least number of change log entries that a query may search for each key. A page of 100 videos,
-// which is the largest, gets this limit when it is alone. Other callers that share its query cannot lower the limit.
+// minPageSearch is the lowest limit on the change log entries that a query searches for each key. The largest page,
+// of 100 videos, gets this limit in a query of its own. So sharing a query does not shorten that page's search.
 const minPageSearch = txn.MaxReplySearch / 100
 
 // withSearchLimit returns the parameters of read_reactions_with_counts: the keys, and the maximum number of change log
