@@ -105,6 +105,7 @@ func (s *Server) peerDeps() peer.Deps {
 		Routes:       s.deps.Routes,
 		Store:        limitedStore{Store: s.deps.Store, server: s, commit: limits.ShareWrites(visitorCommits, s.deps.Store.Set)},
 		DatabaseDown: s.databaseDown,
+		Identity:     s.deps.Store.Identity,
 		OnCommit:     s.counts.ApplyWrite,
 		Health:       s.ownHealth,
 		Deadline:     s.cfg.Deadline,

@@ -23,9 +23,19 @@ type Topology struct {
 	// Epoch increases by one each time the database's topology changes. A restore of
 	// the database can lower it.
 	Epoch int64
+	// Primary is the database from which this value was read. The hash does not cover it.
+	Primary Primary
 
 	homes *[Slots]Region // never written after NewTopology
 	hash  uint64         // see Hash
+}
+
+// Primary describes a database that accepts writes.
+type Primary struct {
+	// Identity differs between a database and its copy. It also changes at each restart, failover and restore.
+	Identity string
+	// Server is the database's address, for operators. Nodes may reach one database at different addresses.
+	Server string
 }
 
 // NewTopology returns the topology with the given epoch, in which regions[slot] is the slot's home region.

@@ -58,4 +58,7 @@ type Topology struct {
 	// Origin tells this installation's database from the databases of other installations. A backup and restore
 	// preserves it.
 	Origin string
+	// Identity is the database's identity at the time of the read. Unlike Origin, it tells a copy from the original.
+	// Server is the address from which the topology was read.
+	Identity, Server string
 }

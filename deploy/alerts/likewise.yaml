@@ -115,11 +115,11 @@ groups:
           runbook_url: deploy/docs/alerts.md#likewisefollowerunusable
 
       - alert: LikewiseNodesConflict
-        expr: max(likewise_routing_name_conflicts + likewise_routing_topology_conflicts) > 0
+        expr: max(likewise_routing_name_conflicts) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: two nodes have the same name, or use different databases
+          summary: two nodes have the same name
           runbook_url: deploy/docs/alerts.md#likewisenodesconflict
 
       # A node that is down is also missing from gossip. LikewiseNodeDown reports that node.
@@ -200,3 +200,14 @@ groups:
         annotations:
           summary: an open transaction keeps dead rows on PostgreSQL's primary, and writes slow down
           runbook_url: deploy/docs/alerts.md#likewiseoldsnapshot
+
+  # Two primaries split the writes, so this rule runs often and has no "for". The nodes have already ruled out a failover.
+  - name: likewise-primaries
+    interval: 5s
+    rules:
+      - alert: LikewiseTwoPrimaries
+        expr: likewise_routing_topology_conflicts > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} writes to {{ $labels.server }} (identity {{ $labels.identity }}), but other nodes use another primary"
+          runbook_url: deploy/docs/alerts.md#likewisetwoprimaries

@@ -88,8 +88,9 @@ func (r *Report) checkDatabase(nodes []Node) {
 		r.add("Check the database and the node's log.", "%s cannot read the database: %s", r.Reporter, r.Database.Error)
 	}
 
-	r.addForNodes(nodes, "Give all nodes the same database.", func(h Health) string {
-		return when(h.TopologyConflicts > 0, "another node uses a different database")
+	r.addForNodes(nodes, "Stop the nodes of the wrong primary, and correct their --database-url.", func(h Health) string {
+		return when(h.TopologyConflicts > 0, fmt.Sprintf("writes go to %s (identity %s), but other nodes use another primary",
+			h.PrimaryServer, h.PrimaryIdentity))
 	})
 }
 

@@ -30,7 +30,7 @@ func TestProblems(t *testing.T) {
 		"unreachable":         {err: errors.New("timeout"), want: "eu-2 does not answer eu-1: timeout"},
 		"outage":              {other: Health{Outage: 20, OutageError: "EOF", CallsFailing: 20, Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the database accepts no writes: EOF"},
 		"failing calls":       {other: Health{CallsFailing: 4}, want: "eu-2: calls keep failing"},
-		"other database":      {other: Health{TopologyConflicts: 1}, want: "eu-2: another node uses a different database"},
+		"other database":      {other: Health{TopologyConflicts: 1, PrimaryServer: "db", PrimaryIdentity: "7"}, want: "eu-2: writes go to db (identity 7), but other nodes use another primary"},
 		"long follower lag":   {other: Health{Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the follower lags"},
 		"promoted follower":   {other: Health{Follower: "promoted"}, want: "eu-2: the follower is unusable (promoted)"},
 		"certificate":         {other: Health{CertificateDays: new(-1.0)}, want: "eu-2: a certificate has less than two weeks left"},

@@ -87,6 +87,9 @@ type Health struct {
 	SeedsMissing int `json:"seeds_missing"`
 	// TopologyConflicts counts the live nodes that use another database than this node.
 	TopologyConflicts int `json:"topology_conflicts"`
+	// PrimaryIdentity and PrimaryServer are the identity and the address of the node's database. A single node omits them.
+	PrimaryIdentity string `json:"primary_identity,omitempty"`
+	PrimaryServer   string `json:"primary_server,omitempty"`
 }
 
 // ReadMetrics sets the fields of h that the node exports as gauges.
@@ -108,6 +111,8 @@ func (h *Health) ReadMetrics(families []*dto.MetricFamily) {
 				h.SeedsMissing = int(value)
 			case name == "likewise_routing_topology_conflicts":
 				h.TopologyConflicts = int(value)
+				h.PrimaryIdentity = metric.GetLabel()[0].GetValue()
+				h.PrimaryServer = metric.GetLabel()[1].GetValue()
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 //
 // If the nodes use different databases, finishAdmission returns a TopologyConflictError unless this node's database
 // wins a vote. The database with more admitted nodes wins. A tie goes to the database with more nodes, and then to
-// the lower topology hash.
+// the lower topology hash or the lower checksum of the primary.
 func (g *Gossip) finishAdmission() error {
 	s := g.latest.Load()
 	if agree, disagree := s.topologyVote(); len(disagree) > 0 {
@@ -73,6 +73,7 @@ func (g *Gossip) finishAdmission() error {
 			cmp.Compare(countAdmitted(disagree), countAdmitted(agree)),
 			cmp.Compare(len(disagree), len(agree)),
 			cmp.Compare(s.self.TopologyHash, disagree[0].TopologyHash),
+			cmp.Compare(s.self.Primary, disagree[0].Primary),
 		) > 0
 		if lost {
 			return newTopologyConflictError(disagree[0])

@@ -154,7 +154,7 @@ func TestAdmissionRejectsANodeThatUsesADifferentDatabase(t *testing.T) {
 				})()
 
 				spec.seeds = []string{first.addr}
-				require.Equal(t, &TopologyConflictError{Node: "a-1", PeerAddr: "peer-" + first.addr, Epoch: 1}, c.start(spec).awaitExit())
+				require.Equal(t, &TopologyConflictError{Node: "a-1", PeerAddr: "peer-" + first.addr}, c.start(spec).awaitExit())
 			})
 		})
 	}
@@ -193,10 +193,54 @@ func TestAdmittedNodesWithDifferentDatabasesLogTheConflictAndKeepRunning(t *test
 		c.start(nodeSpec{name: "c-1", seeds: []string{nodes[0].addr, nodes[1].addr}})
 		awaitAll(nodes, eventually, hasReady(3))
 		for _, n := range nodes {
-			require.Positive(t, n.logCount("a node uses a different topology"))
+			require.Positive(t, n.logCount("a node uses another primary"))
 			require.Positive(t, testutil.ToFloat64(n.metrics.topologyConflicts))
 		}
 		advance(20 * time.Second) // no node stops
+	})
+}
+
+// R46
+func TestVoteTellsACopyOfTheDatabaseFromAFailover(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		on := func(identity string) routing.Topology {
+			topology := newTopology(t, 1)
+			topology.Primary.Identity = identity
+			return topology
+		}
+		conflicts := func(want int) func(*snapshot) bool {
+			return func(s *snapshot) bool {
+				_, disagree := s.topologyVote()
+				return len(disagree) == want
+			}
+		}
+
+		c.db.set(on("original"))
+		nodes := c.startAll("a-1", "b-1")
+		seeds := []string{nodes[0].addr}
+
+		stop := holdsAlways(nodes, conflicts(0))
+		for _, identity := range []string{"restarted", "restored", "promoted"} {
+			c.db.set(on(identity))
+			advance(5 * time.Second)
+		}
+
+		// A node joins after a failover, while the other nodes cannot reach the new primary.
+		c.db.fail()
+		db := newDatabase(on("new"))
+		awaitAll([]*testNode{c.start(nodeSpec{name: "c-1", db: db, seeds: seeds})}, eventually, isAdmitted)
+		c.db.set(on("new"))
+		advance(time.Minute)
+		stop()
+
+		onCopy := c.start(nodeSpec{name: "c-2", db: newDatabase(on("copy")), seeds: seeds})
+		require.ErrorAs(t, onCopy.awaitExit(), new(*TopologyConflictError))
+		awaitAll(nodes, eventually, conflicts(0))
+
+		db.set(on("copy"))
+		awaitAll(nodes, 30*time.Second, conflicts(1))
+		db.fail()
+		awaitAll(nodes, eventually, conflicts(0))
 	})
 }
 
@@ -263,6 +307,6 @@ func TestAdmissionErrorMessages(t *testing.T) {
 		`another process uses the name "a" (gossip address g:1)`)
 	require.EqualError(t, &SeedsRefusedError{Seeds: []string{"g:1", "g:2"}},
 		"seeds rejected this node, because the gossip key or the address is wrong: g:1, g:2")
-	require.EqualError(t, &TopologyConflictError{Node: "b", PeerAddr: "p:2", Epoch: 3},
-		`node "b" (p:2) has a different topology for epoch 3, so the two nodes use different databases`)
+	require.EqualError(t, &TopologyConflictError{Node: "b", PeerAddr: "p:2"},
+		`node "b" (p:2) uses a different database, or another copy of this database`)
 }

@@ -44,8 +44,8 @@ type GossipConfig struct {
 	SecondKey []byte `kong:"-"`
 
 	// Topology reads the topology from the database. The node calls it about every 2 s, and when another node
-	// reports a higher epoch. The read must be strongly consistent, because the node uses every result, even a
-	// result with a lower epoch than before. Required.
+	// reports a higher epoch or another primary. The read must be strongly consistent, because the node uses every
+	// result, even a result with a lower epoch than before. Required.
 	Topology func(context.Context) (routing.Topology, error) `kong:"-"`
 
 	// Initial is the topology that the node starts with. Required.
@@ -75,7 +75,12 @@ func (c GossipConfig) Validate() error {
 	if err := c.Self.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("Self: %w", err))
 	}
-	longest := entry{Region: c.Self.Region, PeerAddr: c.Self.PeerAddr, Version: c.Self.Version, TopologyEpoch: math.MaxInt64, TopologyHash: math.MaxUint64}
+	const checksum = math.MaxUint32
+	longest := entry{
+		Region: c.Self.Region, PeerAddr: c.Self.PeerAddr, Version: c.Self.Version,
+		TopologyEpoch: math.MaxInt64, TopologyHash: math.MaxUint64,
+		Primary: checksum, Earlier: primaries{checksum, checksum, checksum, checksum}, Stale: true,
+	}
 	if excess := len(longest.encode()) - maxMetadataSize; excess > 0 {
 		errs = append(errs, fmt.Errorf("--peer-advertise: the address is %d bytes too long for gossip", excess))
 	}

@@ -24,6 +24,10 @@
 // first seconds, [Gossip.Run] returns a [NameTakenError] or a [TopologyConflictError]. If the seeds reject the
 // node, Run returns a [SeedsRefusedError].
 //
+// A copy of the database has the same topology, so only the databases' identities reveal it. Both sides must
+// publish their identities and read them again: see [entry.contradicts]. So a starting node on a copy publishes its
+// metadata, and stops about a second later.
+//
 // A node that has passed these startup checks is "admitted", and never stops because of another node. Two admitted
 // nodes may still turn out to have the same name or different databases, for example after a partition heals. They
 // then keep running and log an error. The metrics likewise_routing_name_conflicts and

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,9 +40,26 @@ type entry struct {
 	// TopologyEpoch and TopologyHash identify the topology that the node uses.
 	TopologyEpoch int64  `json:"epoch"`
 	TopologyHash  uint64 `json:"hash"`
+	// Primary is a checksum of the database identity that the node's last successful read of the topology returned.
+	Primary uint32 `json:"primary,omitzero"`
+	// Earlier lists the other primaries that nodes had published before that read began. See [entry.contradicts].
+	Earlier primaries `json:"earlier,omitzero"`
+	// Stale is true if the node's last read of the topology failed.
+	Stale bool `json:"stale,omitzero"`
 	// Admitted is true once the node has passed its startup checks: it ran for admissionPeriod, and did not have
 	// to stop because of a duplicate name or a different database.
 	Admitted bool `json:"admitted"`
+}
+
+// primaries holds values of entry.Primary, padded with zeros. The fixed length bounds the size of an entry.
+type primaries [4]uint32
+
+// contradicts reports whether two entries prove that their nodes use two primaries.
+//
+// Different identities are no proof, because one node may not have noticed a failover yet. But a database never
+// returns to an earlier identity. So if each identity was read after the other, two databases exist.
+func (e entry) contradicts(other entry) bool {
+	return e.Primary != other.Primary && slices.Contains(e.Earlier[:], other.Primary) && slices.Contains(other.Earlier[:], e.Primary)
 }
 
 func (e entry) encode() []byte {

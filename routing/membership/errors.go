@@ -34,20 +34,17 @@ func (e *SeedsRefusedError) Error() string {
 	return "seeds rejected this node, because the gossip key or the address is wrong: " + strings.Join(e.Seeds, ", ")
 }
 
-// TopologyConflictError means that the starting node and the other nodes use different databases. The evidence is
-// that their topologies have the same epoch but different hashes.
+// TopologyConflictError means that the starting node and the other nodes use different databases. One database
+// may be a copy of the other.
 type TopologyConflictError struct {
 	// Node and PeerAddr are the name and the RPC address of one of the nodes that use the other database.
 	Node, PeerAddr string
-	// Epoch is the topology epoch, which is the same on the starting node and on the other node.
-	Epoch int64
 }
 
 func newTopologyConflictError(other member) error {
-	return &TopologyConflictError{Node: other.name, PeerAddr: other.PeerAddr, Epoch: other.TopologyEpoch}
+	return &TopologyConflictError{Node: other.name, PeerAddr: other.PeerAddr}
 }
 
 func (e *TopologyConflictError) Error() string {
-	return fmt.Sprintf("node %q (%s) has a different topology for epoch %d, so the two nodes use different databases",
-		e.Node, e.PeerAddr, e.Epoch)
+	return fmt.Sprintf("node %q (%s) uses a different database, or another copy of this database", e.Node, e.PeerAddr)
 }

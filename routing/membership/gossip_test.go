@@ -303,7 +303,7 @@ func TestGossipOnRealSockets(t *testing.T) {
 		cfg.Seeds = []string{first.addr}
 		// A long region and peer address bring the node's gossip metadata close to its size limit,
 		// maxMetadataSize.
-		cfg.Self.Region, cfg.Self.PeerAddr = routing.Region(strings.Repeat("r", 63)), strings.Repeat("p", 330)
+		cfg.Self.Region, cfg.Self.PeerAddr = routing.Region(strings.Repeat("r", 63)), strings.Repeat("p", 240)
 	}))
 	t.Cleanup(func() { require.NoError(t, errors.Join(first.stop(), second.stop())) })
 	second.SetState(routing.Ready)

@@ -12,7 +12,7 @@ type metrics struct {
 	epoch             prometheus.Gauge
 	highestEpoch      prometheus.Gauge
 	nameConflicts     prometheus.Gauge
-	topologyConflicts prometheus.Gauge
+	topologyConflicts *prometheus.GaugeVec
 	seedsMissing      prometheus.Gauge
 	identityConflicts prometheus.Counter
 	readFailures      prometheus.Counter
@@ -38,10 +38,10 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "likewise_routing_name_conflicts",
 			Help: "Node names that more than one live process uses. If it stays above 0 for a minute, two nodes have the same name.",
 		}),
-		topologyConflicts: factory.NewGauge(prometheus.GaugeOpts{
+		topologyConflicts: factory.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "likewise_routing_topology_conflicts",
-			Help: "Live nodes that use a different topology with the same epoch. These nodes use another database.",
-		}),
+			Help: "Live nodes that use another database than this node, or another copy of it. The labels name this node's primary.",
+		}, []string{"identity", "server"}),
 		seedsMissing: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_seeds_missing",
 			Help: "Configured seeds that are not live members. These seeds are down or unreachable, or have another gossip key.",
@@ -77,5 +77,5 @@ func (m *metrics) observe(s *snapshot) {
 	m.nameConflicts.Set(float64(s.nameConflicts()))
 
 	_, disagree := s.topologyVote()
-	m.topologyConflicts.Set(float64(len(disagree)))
+	m.topologyConflicts.WithLabelValues(s.topology.Primary.Identity, s.topology.Primary.Server).Set(float64(len(disagree)))
 }

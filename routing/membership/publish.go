@@ -40,6 +40,9 @@ func (g *Gossip) update(change func(*state)) {
 		next.routes = routing.NewMap(next.topology, nodes)
 	}
 
+	if next.topology.Primary != old.topology.Primary {
+		g.metrics.topologyConflicts.Reset() // removes the series of the previous primary
+	}
 	g.metrics.observe(next)
 	g.logNewConflicts(old, next)
 
@@ -75,10 +78,10 @@ func (g *Gossip) logNewConflicts(old, next *snapshot) {
 	_, disagree := next.topologyVote()
 	for _, m := range disagree {
 		if !slices.ContainsFunc(known, func(k member) bool { return k.identity == m.identity }) {
-			g.log.Error("a node uses a different topology with the same epoch; configure all nodes with the same database",
+			g.log.Error("a node uses another primary; configure all nodes with the same database",
 				zap.String("peer_node", m.name),
 				zap.String("peer", m.PeerAddr),
-				zap.Int64("epoch", m.TopologyEpoch))
+				zap.String("own_primary", next.topology.Primary.Server))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -100,11 +101,32 @@ func (s *state) setTopology(t routing.Topology) {
 	s.topology = t
 	s.self.TopologyEpoch = t.Epoch
 	s.self.TopologyHash = t.Hash()
+	s.self.Primary = crc32.ChecksumIEEE([]byte(t.Primary.Identity))
 	s.highestEpoch = max(s.highestEpoch, t.Epoch)
 }
 
 // behind reports whether this node's topology is behind the cluster's: another node has reported a higher epoch.
 func (s *state) behind() bool { return s.highestEpoch > s.topology.Epoch }
+
+// needsRead reports whether this node should read the topology before the next poll is due. That is the case if the
+// node is behind, or if the other nodes' primaries have changed since its last read.
+func (s *state) needsRead() bool {
+	return s.behind() || !s.self.Stale && s.otherPrimaries() != s.self.Earlier
+}
+
+// otherPrimaries returns the primaries of live nodes that differ from this node's primary, in ascending order.
+func (s *state) otherPrimaries() (lowest primaries) {
+	var all []uint32
+	for _, m := range s.owners() {
+		if m.alive() && !m.Stale && m.Primary != s.self.Primary {
+			all = append(all, m.Primary)
+		}
+	}
+
+	slices.Sort(all)
+	copy(lowest[:], slices.Compact(all))
+	return lowest
+}
 
 // expireEpoch makes this node stop waiting for a topology epoch that no longer exists, as after a database
 // restore. It lowers highestEpoch to the highest epoch that a live node still uses.
@@ -145,8 +167,8 @@ func (s *state) nameOwner() member {
 	return owners[slices.IndexFunc(owners, func(m member) bool { return m.name == s.self.name })]
 }
 
-// topologyVote splits the live nodes by database, which it recognizes by the topology hash. It skips nodes whose
-// topology epoch differs from this node's.
+// topologyVote splits the live nodes by database. A node uses another database if it has another topology for the same
+// epoch, or provably another primary. A node is in neither list while the evidence is incomplete or stale.
 //
 // agree lists the nodes that use this node's database, including this node. disagree lists the nodes that use
 // another database, with the admitted nodes (entry.Admitted) first.
@@ -154,11 +176,11 @@ func (s *state) topologyVote() (agree, disagree []member) {
 	agree = []member{s.self}
 	for _, m := range s.owners() {
 		switch {
-		case m.identity == s.self.identity, !m.alive(), m.TopologyEpoch != s.self.TopologyEpoch:
-		case m.TopologyHash == s.self.TopologyHash:
-			agree = append(agree, m)
-		default:
+		case m.identity == s.self.identity, !m.alive(), m.Stale, s.self.Stale:
+		case m.contradicts(s.self.entry), m.TopologyEpoch == s.self.TopologyEpoch && m.TopologyHash != s.self.TopologyHash:
 			disagree = append(disagree, m)
+		case m.TopologyHash == s.self.TopologyHash && m.Primary == s.self.Primary:
+			agree = append(agree, m)
 		}
 	}
 

@@ -30,8 +30,8 @@ var (
 	errEpochTooLow = errors.New("another node uses a newer topology than the database returned")
 )
 
-// followTopology polls the topology until ctx ends. When another node reports a higher epoch,
-// followTopology reads at once, and retries with backoff until this node has caught up.
+// followTopology polls the topology until ctx ends. When another node reports a higher epoch or another primary,
+// followTopology reads at once. It retries with backoff until this node has reached the highest epoch.
 func (g *Gossip) followTopology(ctx context.Context) {
 	reader := newTopologyReader(g.cfg.Topology, g.log, g.metrics.readFailures)
 	retry := backoff.NewExponentialBackOff()
@@ -40,7 +40,7 @@ func (g *Gossip) followTopology(ctx context.Context) {
 
 	for {
 		idle, cancel := context.WithTimeout(ctx, jitter(pollInterval))
-		_, _ = g.await(idle, (*snapshot).behind) // a timeout means that the next poll is due
+		_, _ = g.await(idle, (*snapshot).needsRead) // a timeout means that the next poll is due
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -58,10 +58,15 @@ func (g *Gossip) followTopology(ctx context.Context) {
 // is accepted too: the read is never stale, so only a restore of the database can have lowered the epoch.
 func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 	before := g.latest.Load()
+	answered := false
+
 	reader.poll(ctx, before.topology, func(t routing.Topology) error {
+		answered = true
 		g.update(func(s *state) {
 			s.setTopology(t)
 			s.expireEpoch(before.highestEpoch)
+			s.self.Earlier = before.otherPrimaries()
+			s.self.Stale = false
 		})
 
 		if g.latest.Load().behind() {
@@ -69,6 +74,10 @@ func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 		}
 		return nil
 	})
+
+	if !answered && ctx.Err() == nil {
+		g.update(func(s *state) { s.self.Stale = true })
+	}
 }
 
 // topologyReader reads the topology from the database. It counts and logs failed reads.

@@ -283,10 +283,15 @@ func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	defer cancel()
 
 	t, err := sqldb.RetryRead(ctx, m.Reads, func() (t storage.Topology, err error) {
-		_, err = m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
+		identity, err := m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
 			t, err = scanTopology(rows, nil)
 			return err
 		}, m.SQL.Text(sqldb.ReadTopology))
+		if err == nil && m.Dialect() == sqldb.CockroachDB { // the identity of the last heartbeat may be outdated
+			err = m.Reads.QueryRow(ctx, m.SQL.Text("read_identity")).Scan(&identity)
+		}
+
+		t.Identity = identity
 		return t, err
 	})
 
@@ -308,6 +313,10 @@ func scanTopology(rows pgx.Rows, _ error) (t storage.Topology, err error) { // F
 	var slot int64
 	var region string
 	var written time.Time
+
+	if conn := rows.Conn(); conn != nil { // nil if the pool could not connect
+		t.Server = conn.PgConn().Conn().RemoteAddr().String()
+	}
 
 	_, err = pgx.ForEachRow(rows, []any{&t.Epoch, &slot, &region, &written}, func() error { return read.Put(slot, region) })
 	switch {

@@ -134,7 +134,7 @@ faults:
   two nodes have one name:
     {alerts: [LikewiseNodesConflict], fires: 3m, stops: 0s, set: {'likewise_routing_name_conflicts{}': 1}}
   nodes use different databases:
-    {alerts: [LikewiseNodesConflict], fires: 3m, stops: 0s, set: {'likewise_routing_topology_conflicts{}': 1}}
+    {alerts: [LikewiseTwoPrimaries], fires: 0s, stops: 0s, set: {'likewise_routing_topology_conflicts{}': 1}}
   gossip is blocked:
     {alerts: [LikewiseCutOff], fires: 10m, stops: 0s, set: {'likewise_routing_seeds_missing{}': 1}}
   a node starts while the issuer is down:

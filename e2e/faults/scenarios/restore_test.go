@@ -51,6 +51,7 @@ func runRestore(s *runner.ScenarioContext) {
 	p.addLikes(1, dumpedLikes+1)
 	p.awaitFollowerReads(databaseRecovery, s.NodesOutside(runner.PrimaryRegion))
 	s.AwaitAckedWrites(500)
+	requireNoFalseAlarm(s)
 }
 
 // addLikes makes n new users like the probe's video. It then waits until the video's like count at every node equals

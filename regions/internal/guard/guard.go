@@ -7,6 +7,8 @@ const (
 	RepeatKey = true // a write that a node may have applied is retried only if it has an idempotency key
 	Doubt     = true // if a node may have applied a write, a rejection by a later node is reported as an unknown outcome
 	HomeLimit = true // the node that commits a write counts it against the user's limit of reactions
+
+	SamePrimary = true // a node refuses a forwarded call from a node with another primary
 )
 
 // SignedInShare keeps visitors and clients without a token from using up a budget that signed-in users need.

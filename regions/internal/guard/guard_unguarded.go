@@ -11,6 +11,8 @@ var (
 	Doubt     = guard.InForce("doubt")
 	HomeLimit = guard.InForce("home-limit")
 
+	SamePrimary = guard.InForce("same-primary")
+
 	SignedInShare = guard.InForce("signed-in-share")
 
 	Rev      = guard.InForce("rev")

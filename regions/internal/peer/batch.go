@@ -91,9 +91,10 @@ func (b *batch) latestDeadline() (latest time.Time) {
 func (b *batch) request() *peerv1.SetManyRequest {
 	topology := b.writes[0].topology
 	req := &peerv1.SetManyRequest{
-		TopologyEpoch: topology.epoch,
-		TopologyHash:  topology.hash,
-		Sets:          make([]*peerv1.SetItem, len(b.writes)),
+		TopologyEpoch:    topology.epoch,
+		TopologyHash:     topology.hash,
+		DatabaseIdentity: b.sender.identity(),
+		Sets:             make([]*peerv1.SetItem, len(b.writes)),
 	}
 
 	now := time.Now()

@@ -40,7 +40,7 @@ type client struct {
 	attempts   *prometheus.CounterVec
 }
 
-func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *prometheus.CounterVec) *client {
+func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *prometheus.CounterVec, identity func() string) *client {
 	transport := &http.Transport{
 		DialContext:     cfg.Dial,
 		Proxy:           http.ProxyURL(cfg.Proxy),
@@ -59,7 +59,13 @@ func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *pro
 			connect.WithAcceptCompression("gzip", nil, nil)) // disables gzip, because replies are small
 	}
 
-	return &client{transport: transport, hopTimeout: cfg.hopTimeout(), sender: newSender(newStub), health: health, attempts: attempts}
+	return &client{
+		transport:  transport,
+		hopTimeout: cfg.hopTimeout(),
+		sender:     newSender(newStub, identity),
+		health:     health,
+		attempts:   attempts,
+	}
 }
 
 func (c *client) close() {
@@ -92,6 +98,7 @@ func (c *client) getMany(
 
 	hopCtx, span := startForwardSpan(hopCtx, node)
 	req := keysToProto(topology, user, keys)
+	req.DatabaseIdentity = c.sender.identity()
 	req.Traceparent = rpc.Traceparent(hopCtx)
 
 	var sent atomic.Bool

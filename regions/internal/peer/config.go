@@ -70,6 +70,8 @@ type Deps struct {
 	Store  Store
 	// DatabaseDown reports whether this node's database has stopped answering.
 	DatabaseDown func() bool
+	// Identity returns the last seen identity of this node's database. A copy of a database has another identity.
+	Identity func() string
 	// Health returns this node's health, for the status pages of other nodes.
 	Health func() *status.Health
 	// OnCommit is called after this node has committed a write that another node forwarded.

@@ -59,6 +59,7 @@ type node struct {
 	server       *http.Server
 	registry     *prometheus.Registry
 	databaseDown atomic.Bool
+	identity     atomic.Int64 // of the node's database
 }
 
 // refreshingRoutes is a fake source of routing maps. Its Refresh method replaces the current map with the field
@@ -140,6 +141,7 @@ func (c *cluster) startNode(name string, region routing.Region) *node {
 	var err error
 	n.Router, err = New(c.config(name), Deps{
 		Node: name, Region: region, Routes: n.routes, Store: n.store, DatabaseDown: n.databaseDown.Load,
+		Identity: func() string { return fmt.Sprint(n.identity.Load()) },
 		OnCommit: func(storage.VideoID, storage.Result) {}, Deadline: 5 * time.Second, MaxDeadline: 30 * time.Second,
 		Observer: rpc.NewObserver(zap.NewNop(), n.registry), Log: zap.NewNop(), Registerer: n.registry,
 	})

@@ -18,6 +18,7 @@ func TestWithoutGuards(t *testing.T) {
 	}{
 		"rejection after a lost reply": {&guard.Doubt, TestSetReportsUnknownOutcomeIfRetryAfterLostReplyIsRejected},
 		"lost reply without a key":     {&guard.RepeatKey, TestSetWithoutKeyIsNotRetriedAfterLostReply},
+		"another primary":              {&guard.SamePrimary, TestPeersRefuseCallsOfNodeWithAnotherPrimary},
 		"broken connection":            {&guard.RepeatKey, TestSetIsNotResentAfterConnectionBreaks},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -35,8 +35,9 @@ var (
 // If a queue is idle, a write is sent at once. Writes that arrive after it wait, and form the next batch. The
 // next batch starts when the previous batch gets its first reply, or has been connected for maxBatchDelay.
 type sender struct {
-	newStub func(addr string) peerv1connect.PeerServiceClient // does not block
-	running sync.WaitGroup                                    // counts the batches in flight
+	newStub  func(addr string) peerv1connect.PeerServiceClient // does not block
+	identity func() string                                     // see Router.liveIdentity
+	running  sync.WaitGroup                                    // counts the batches in flight
 
 	mu       sync.Mutex          // also guards the mutable fields of each queue, batch and pendingWrite
 	queues   map[string]*queue   // guarded by mu; by the peer's address
@@ -79,8 +80,8 @@ type reply struct {
 	err    error
 }
 
-func newSender(newStub func(addr string) peerv1connect.PeerServiceClient) *sender {
-	return &sender{newStub: newStub, queues: make(map[string]*queue), inFlight: make(map[*batch]struct{})}
+func newSender(newStub func(addr string) peerv1connect.PeerServiceClient, identity func() string) *sender {
+	return &sender{newStub: newStub, identity: identity, queues: make(map[string]*queue), inFlight: make(map[*batch]struct{})}
 }
 
 // stub returns the RPC client for a peer.

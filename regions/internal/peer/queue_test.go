@@ -319,7 +319,7 @@ func TestQueueSendsNothingAfterClose(t *testing.T) {
 
 func TestQueueRejectsWriteWhenFull(t *testing.T) {
 	t.Parallel()
-	s, q := newSender(nil), &queue{waiting: make([]*pendingWrite, maxQueued)}
+	s, q := newSender(nil, nil), &queue{waiting: make([]*pendingWrite, maxQueued)}
 	s.queues[""] = q
 	_, _, err := s.enqueue(t.Context(), &pendingWrite{})
 	require.Equal(t, notApplied, classify(err), "the peer may be down, so another node may serve the write")
@@ -345,7 +345,7 @@ func TestBatchStaysWithinWriteCountAndMessageSizeLimits(t *testing.T) {
 		writes := q.takeBatchLocked()
 		require.Greater(t, len(writes), 32, name)
 		require.LessOrEqual(t, len(writes), maxBatchWrites, name)
-		require.Less(t, proto.Size((&batch{writes: writes}).request()), maxMessageBytes, name)
+		require.Less(t, proto.Size((&batch{writes: writes, sender: newSender(nil, func() string { return long })}).request()), maxMessageBytes, name)
 		require.Len(t, q.waiting, maxQueued-1-len(writes))
 	}
 }
@@ -362,7 +362,7 @@ func TestBatchFailureFailsQueuedWritesOnlyIfDialFailed(t *testing.T) {
 		"callers canceled": {cancelCause: context.Canceled, wantConnected: true},
 	} {
 		queued := &pendingWrite{reply: make(chan reply, 1)}
-		b := &batch{sender: newSender(nil), queue: &queue{connected: true, waiting: []*pendingWrite{queued}}}
+		b := &batch{sender: newSender(nil, nil), queue: &queue{connected: true, waiting: []*pendingWrite{queued}}}
 		b.sent.Store(tc.sent)
 		b.finish(errors.New("no route to host"), tc.cancelCause)
 		require.Equal(t, tc.wantConnected, b.queue.connected, name)

@@ -59,8 +59,17 @@ func New(cfg *Config, deps Deps) (*Router, error) {
 		return nil, err
 	}
 	r.tls = tlsConfig(source, x509.ExtKeyUsageClientAuth)
-	r.client = newClient(cfg, tlsConfig(source, x509.ExtKeyUsageServerAuth), r.health, attempts)
+	r.client = newClient(cfg, tlsConfig(source, x509.ExtKeyUsageServerAuth), r.health, attempts, r.liveIdentity)
 	return r, nil
+}
+
+// liveIdentity returns the database identity that this node sends with a forwarded call. It returns "" while the
+// database is down: the node may have missed a failover, and depends on its peers.
+func (r *Router) liveIdentity() string {
+	if r.deps.DatabaseDown() {
+		return ""
+	}
+	return r.deps.Identity()
 }
 
 // Close cancels the forwarded writes in flight, and closes idle connections. The Router forwards no write afterwards.

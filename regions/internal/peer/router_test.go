@@ -62,6 +62,19 @@ func TestSetTriesNextNodeIfNotApplied(t *testing.T) {
 	}
 }
 
+// R46
+func TestPeersRefuseCallsOfNodeWithAnotherPrimary(t *testing.T) {
+	inCluster(t, threeRegions, func(t *testing.T, c *cluster) {
+		c.front.identity.Store(1)
+		c.mustSet("")
+		_, err := c.front.Get(t.Context(), "cat", c.user)
+		require.NoError(t, err)
+
+		requireGuard(t, c.front.store.Sets.Load() == 1, "the write stays in the receiving node's database")
+		requireGuard(t, c.front.store.Gets.Load() == 1, "the read comes from the receiving node's database")
+	})
+}
+
 func TestSetIsUnavailableIfNoNodeAccepts(t *testing.T) {
 	t.Parallel()
 	for _, failure := range []error{storage.ErrClosing, storage.ErrStaleMap, errUnavailable} {
@@ -99,6 +112,7 @@ func TestSetReturnsRejectionWithoutRetry(t *testing.T) {
 func TestRouterForwardsWhileOwnDatabaseIsDown(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		c.home.databaseDown.Store(true)
+		c.home.identity.Store(1) // the node has missed a failover
 		_, err := c.home.Set(t.Context(), like(c.user, ""))
 		require.NoError(t, err)
 		_, err = c.home.Get(t.Context(), "cat", c.user)

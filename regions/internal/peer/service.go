@@ -9,6 +9,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/guard"
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
@@ -44,7 +45,7 @@ type service struct{ router *Router }
 
 // BatchGet reads one user's reactions from the primary database.
 func (s service) BatchGet(ctx context.Context, req *peerv1.BatchGetRequest) (*peerv1.BatchGetResponse, error) {
-	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
+	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash(), req.GetDatabaseIdentity()); err != nil {
 		return nil, err
 	}
 
@@ -65,9 +66,9 @@ func (s service) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResp
 	return &peerv1.ProbeResponse{Node: s.router.self.Name}, nil
 }
 
-// admit returns an error if this node is draining, if its database is down, or if the calling node's topology is
-// outdated. epoch and hash are the version and the checksum of the calling node's topology.
-func (s service) admit(epoch int64, hash uint64) error {
+// admit returns an error if this node is draining, if its database is down, or if the calling node has an outdated
+// topology or another database. The parameters describe the calling node's topology and database.
+func (s service) admit(epoch int64, hash uint64, identity string) error {
 	if s.router.draining.Load() {
 		return rpc.ErrDraining
 	}
@@ -81,7 +82,11 @@ func (s service) admit(epoch int64, hash uint64) error {
 
 	own := s.router.deps.Routes.Map().Topology()
 	otherDatabase := epoch == own.Epoch && hash != 0 && hash != own.Hash()
-	if own.Epoch > epoch || otherDatabase {
+
+	// The identities also differ for a moment after a failover. A refusal then only costs time, because the calling
+	// node can serve the call itself.
+	otherPrimary := guard.SamePrimary && identity != "" && identity != s.router.deps.Identity()
+	if own.Epoch > epoch || otherDatabase || otherPrimary {
 		return &rpc.StaleMapError{Epoch: own.Epoch}
 	}
 	return nil

@@ -39,7 +39,7 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 	arrived := time.Now()
 	items := req.GetSets()
 
-	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
+	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash(), req.GetDatabaseIdentity()); err != nil {
 		return err
 	}
 	if len(items) < 1 || len(items) > maxBatchWrites {

@@ -24,6 +24,7 @@ func ReadTopology(ctx context.Context, store *sqlstore.Store) (routing.Topology,
 	}
 
 	topology, err := routing.NewTopology(stored.Epoch, homes)
+	topology.Primary = routing.Primary{Identity: stored.Identity, Server: stored.Server}
 	return topology.From(stored.Origin), err
 }
 

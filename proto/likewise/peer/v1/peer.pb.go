@@ -36,9 +36,13 @@ type SetManyRequest struct {
 	// value 0 skips this check.
 	TopologyHash uint64 `protobuf:"fixed64,2,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
 	// 1 to 256 writes.
-	Sets          []*SetItem `protobuf:"bytes,3,rep,name=sets,proto3" json:"sets,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sets []*SetItem `protobuf:"bytes,3,rep,name=sets,proto3" json:"sets,omitempty"`
+	// The identity of the forwarding node's database. If the called node knows a different identity,
+	// it fails the call with StaleMap. The field is empty while the forwarding node's database is
+	// down, which skips this check.
+	DatabaseIdentity string `protobuf:"bytes,4,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SetManyRequest) Reset() {
@@ -90,6 +94,13 @@ func (x *SetManyRequest) GetSets() []*SetItem {
 		return x.Sets
 	}
 	return nil
+}
+
+func (x *SetManyRequest) GetDatabaseIdentity() string {
+	if x != nil {
+		return x.DatabaseIdentity
+	}
+	return ""
 }
 
 // SetItem is one write. It has the fields of likewise.v1.SetReactionRequest, and the user.
@@ -594,9 +605,11 @@ type BatchGetRequest struct {
 	// See SetManyRequest.topology_hash.
 	TopologyHash uint64 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
 	// See SetItem.traceparent.
-	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Traceparent string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// See SetManyRequest.database_identity.
+	DatabaseIdentity string `protobuf:"bytes,6,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BatchGetRequest) Reset() {
@@ -660,6 +673,13 @@ func (x *BatchGetRequest) GetTopologyHash() uint64 {
 func (x *BatchGetRequest) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *BatchGetRequest) GetDatabaseIdentity() string {
+	if x != nil {
+		return x.DatabaseIdentity
 	}
 	return ""
 }
@@ -855,8 +875,8 @@ func (x *ProbeResponse) GetNode() string {
 	return ""
 }
 
-// StaleMap is a detail of the error FAILED_PRECONDITION. The called node has a newer topology, or a
-// topology of another database. It has not started the call. The forwarding node should reload its
+// StaleMap is a detail of the error FAILED_PRECONDITION. The called node has a newer topology, or
+// uses another database. It has not started the call. The forwarding node should reload its
 // topology and retry.
 type StaleMap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -945,11 +965,12 @@ var File_likewise_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1blikewise/peer/v1/peer.proto\x12\x10likewise.peer.v1\x1a\x1alikewise/v1/reaction.proto\"\x8b\x01\n" +
+	"\x1blikewise/peer/v1/peer.proto\x12\x10likewise.peer.v1\x1a\x1alikewise/v1/reaction.proto\"\xb8\x01\n" +
 	"\x0eSetManyRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12#\n" +
 	"\rtopology_hash\x18\x02 \x01(\x06R\ftopologyHash\x12-\n" +
-	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\"\xdf\x02\n" +
+	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\x12+\n" +
+	"\x11database_identity\x18\x04 \x01(\tR\x10databaseIdentity\"\xdf\x02\n" +
 	"\aSetItem\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x19\n" +
 	"\bvideo_id\x18\x02 \x01(\tR\avideoId\x121\n" +
@@ -985,13 +1006,14 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
 	"\bdislikes\x18\x03 \x01(\x03R\bdislikes\x12\x10\n" +
-	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\xb5\x01\n" +
+	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\xe2\x01\n" +
 	"\x0fBatchGetRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12\x17\n" +
 	"\auser_id\x18\x02 \x01(\tR\x06userId\x12\x1b\n" +
 	"\tvideo_ids\x18\x03 \x03(\tR\bvideoIds\x12#\n" +
 	"\rtopology_hash\x18\x04 \x01(\x06R\ftopologyHash\x12 \n" +
-	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"I\n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12+\n" +
+	"\x11database_identity\x18\x06 \x01(\tR\x10databaseIdentity\"I\n" +
 	"\x10BatchGetResponse\x125\n" +
 	"\breadings\x18\x01 \x03(\v2\x19.likewise.peer.v1.ReadingR\breadings\"{\n" +
 	"\aReading\x121\n" +

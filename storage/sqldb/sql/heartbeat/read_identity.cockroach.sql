@@ -1,4 +1,4 @@
--- The id of the table counter_shards, as the transaction of a job sees it. A restore changes the id, and an earlier snapshot has the old id.
+-- The id of the table counter_shards, as a job or a read of the topology sees it. A restore changes the id, and an earlier snapshot has the old id.
 -- Index: none.
 -- Most rows read: 0.
 -- Regions accessed: none.
