@@ -1,4 +1,4 @@
-//go:build faults
+//go:build faults && linux
 
 package commands
 
@@ -50,17 +50,26 @@ func TestIdleTimeoutClosesIdleConnection(t *testing.T) {
 	t.Parallel()
 	f := newFixtures(t)
 	n := startNode(t, f.singleNode(f.database(t, "eu"), "--idle-timeout", "500ms"))
-	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.addr)
-	require.NoError(t, err)
-	defer conn.Close()
-	began := time.Now()
-	require.NoError(t, conn.SetDeadline(began.Add(20*time.Second)))
-	_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	require.NoError(t, err)
-	reply, err := io.ReadAll(conn)
-	require.NoError(t, err)
-	require.Contains(t, string(reply), "200 OK")
-	require.GreaterOrEqual(t, time.Since(began), 500*time.Millisecond)
+
+	const goAwayAfterStream1 = "\x00\x00\x08\x07\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00"
+	for request, want := range map[string]string{
+		"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n": "200 OK",
+		http2Attack(1, complete, "GET", "/healthz"):        goAwayAfterStream1,
+	} {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.addr)
+		require.NoError(t, err)
+		t.Cleanup(func() { conn.Close() })
+
+		began := time.Now()
+		require.NoError(t, conn.SetDeadline(began.Add(20*time.Second)))
+		_, err = io.WriteString(conn, request)
+		require.NoError(t, err)
+
+		reply, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.Contains(t, string(reply), want)
+		require.GreaterOrEqual(t, time.Since(began), 500*time.Millisecond)
+	}
 }
 
 // R44: a write that waits for a lock does not delay the node's stop.

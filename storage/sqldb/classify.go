@@ -180,11 +180,11 @@ func (db *DB) RecordPoll(err error) error {
 	return failurelog.ReportedError{Err: err}
 }
 
-// IsRejection reports whether the database refused a connection or a statement. Conflicts and timeouts are not
-// rejections, because load alone can cause them.
+// IsRejection reports whether the database refused a connection or a statement. Conflicts, timeouts and a lack of
+// free connections are not rejections, because load alone can cause them.
 func IsRejection(err error) bool {
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused {
-		return !errors.Is(err, context.DeadlineExceeded)
+		return !errors.Is(err, context.DeadlineExceeded) && SQLState(err) != "53300" // too_many_connections
 	}
 
 	state := SQLState(err)

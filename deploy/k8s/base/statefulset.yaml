@@ -79,7 +79,11 @@ spec:
           volumeMounts:
             - {name: peer, mountPath: /certs/peer, readOnly: true}
             - {name: database, mountPath: /certs/database, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        # "likewise import" compares lines in temporary files.
+        - name: tmp
+          emptyDir: {}
         - name: peer
           secret: {secretName: likewise-peer, defaultMode: 0440}
         # Files that the database's URL names, such as the certificate of a private CA.

@@ -132,6 +132,8 @@ type conn struct {
 	busy    bool          // the header of the current HTTP/1.1 request is complete
 	idle    *time.Timer   // closes the connection; nil until the connection is first idle
 	closed  bool
+
+	lastStream uint32 // the highest HTTP/2 stream id that Read has passed on
 }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -184,6 +186,10 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	if c.closed {
 		return 0, net.ErrClosed // TLS may have buffered more requests
+	}
+
+	if c.frames != nil {
+		c.lastStream = c.frames.lastStream
 	}
 	return n, err
 }
@@ -330,6 +336,21 @@ func (c *conn) Close() error {
 	c.budget.closing -= c.evicted
 	c.evicted = 0
 	return err
+}
+
+// closeIdle closes an idle connection. An HTTP/2 client first gets a GOAWAY frame, from which the client learns that a
+// request on its way was not started.
+func (c *conn) closeIdle() {
+	c.budget.mu.Lock()
+	c.budget.removeLocked(c) // Read passes on no further request
+	lastStream := c.lastStream
+	c.budget.mu.Unlock()
+
+	if lastStream > 0 {
+		_ = c.SetWriteDeadline(time.Now().Add(backoff))
+		_, _ = c.Conn.Write(goAwayFrame(lastStream)) // the client may have left
+	}
+	c.Close()
 }
 
 // CloseWrite lets the server end a connection without the loss of the last response.

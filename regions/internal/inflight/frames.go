@@ -12,6 +12,7 @@ const (
 	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 	headersFrame      = 1
+	goAway            = 7
 	continuationFrame = 9
 
 	paddedFlag   = 0x08 // the payload begins with the length of the padding at its end
@@ -26,6 +27,8 @@ type frameScanner struct {
 	onFrame func(kind byte, size int)
 	decoder *hpack.Decoder // nil if the scanner counts no fields
 	fields  int            // of the current request
+
+	lastStream uint32 // the highest stream id so far
 
 	// These fields describe the current frame.
 	header   [9]byte
@@ -88,6 +91,7 @@ func (s *frameScanner) scan(input []byte) bool {
 func (s *frameScanner) startFrame() {
 	kind := s.header[3]
 	s.size = int(binary.BigEndian.Uint32(s.header[:]) >> 8)
+	s.lastStream = max(s.lastStream, binary.BigEndian.Uint32(s.header[5:]))
 	s.filled = 0
 	s.offset = 0
 	s.from = 0
@@ -107,4 +111,10 @@ func (s *frameScanner) startFrame() {
 	}
 
 	s.onFrame(kind, s.size)
+}
+
+// goAwayFrame announces the end of a connection, without an error. The server has started no stream after lastStream.
+func goAwayFrame(lastStream uint32) []byte {
+	header := []byte{0, 0, 8, goAway, 0, 0, 0, 0, 0}
+	return append(binary.BigEndian.AppendUint32(header, lastStream), 0, 0, 0, 0)
 }

@@ -215,7 +215,7 @@ func (c *conn) setState(state http.ConnState, idleTimeout time.Duration) {
 	}
 
 	if c.idle == nil {
-		c.idle = time.AfterFunc(idleTimeout, func() { c.Close() })
+		c.idle = time.AfterFunc(idleTimeout, c.closeIdle)
 	}
 	c.idle.Reset(idleTimeout)
 
