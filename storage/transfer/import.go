@@ -37,7 +37,7 @@ const (
 
 var (
 	errDeleted    = errors.New("the video is deleted: restore it first")
-	errWasDeleted = errors.New("rejected earlier, because the video was deleted: restore it, and add --again")
+	errWasDeleted = errors.New("rejected earlier, because the video was deleted: restore it, and import its lines as a new file")
 )
 
 // Importer imports reactions from CSV or JSON lines files. Store, SlotOf, Reject and Progress are required.

@@ -99,7 +99,7 @@ func unreadable(start string) string {
 		{`^\[\s*[{\]]`, "it is a JSON array: convert it to JSON lines with jq -c '.[]'"},
 		{`^<(\?xml|.*>\s*(\n|$))`, "it is XML or HTML: convert its rows to CSV, for example with xmlstarlet sel"},
 		{`^COPY .* FROM stdin`, "it is a COPY block of pg_dump: load it with psql, and export the table with psql --csv"},
-		{`^(--\s|/\*|(INSERT INTO|PRAGMA|SET|CREATE|DROP) |BEGIN[ ;])`, "it is an SQL dump: load it, and export the table as CSV"},
+		{`^(--\s|/\*|((?i:INSERT INTO|CREATE TABLE)|PRAGMA|SET|CREATE|DROP) |BEGIN[ ;])`, "it is an SQL dump: load it, and export the table as CSV"},
 		{`^(.*\n)?[-+ ]*---[-+ ]*\r?\n`, "it is a table padded for the screen: use psql --csv, mysql --batch or sqlite3 -csv"},
 	} {
 		if regexp.MustCompile(kind[0]).MatchString(start) {

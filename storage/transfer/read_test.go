@@ -71,6 +71,7 @@ func TestUnreadableFileGetsOneErrorWithItsCause(t *testing.T) {
 		{Format{}, `<?xml version="1.0"?>`, "XML"},
 		{Format{}, `COPY likes ("user", video) FROM stdin;`, "COPY block"},
 		{Format{}, "-- MySQL dump", "SQL dump"},
+		{Format{}, `insert into likes values ("a","b");`, "SQL dump"},
 		{Format{}, " user_id | video_id\n---------+---------\n 1 | 2", "padded"},
 		{Format{}, "user_id video_id\n1 2", "--delimiter"},
 		{Format{}, "userId;movieId\n1;2", `no column for video_id`},
