@@ -20,6 +20,10 @@ type Set struct {
 	// change nothing. Its scope is (Video, User).
 	IdempotencyKey string
 
+	// AwaitCommit, if not nil, extends the wait for a COMMIT that was sent before the write's context ended.
+	// The wait then lasts until this channel is closed, or the primary is down.
+	AwaitCommit <-chan struct{}
+
 	// DeletedGeneration is set only by the job that removes a deleted video's reactions. It is the version number of
 	// the video's state at the deletion. If that version has changed, the deletion was undone, and the write fails
 	// with ErrRestored.

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 const (
 	// longDeadline keeps a call from timing out on a busy machine.
 	longDeadline = "--deadline=30s"
-	// shortPeerTimeout makes a node wait only 1.5 s for the reply to a write that it forwarded to a peer. The peer's
-	// transaction has longer timeouts, so the peer may still commit the write after the node has stopped waiting.
+	// shortPeerTimeout makes a node wait only 1.5 s for a paused peer, and 4.5 s for a slow peer. The peer's
+	// transaction has longer timeouts, so the peer may still commit a write after the node has stopped waiting.
 	shortPeerTimeout = "--peer-timeout=1500ms"
 )
 

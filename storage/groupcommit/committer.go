@@ -210,6 +210,14 @@ func (c *Committer) await(ctx context.Context, r *request) (storage.Result, erro
 			return reply.Result, reply.Err
 
 		case <-ctx.Done():
+			if r.set.AwaitCommit != nil && r.state.Load() == committing {
+				select {
+				case reply := <-r.reply:
+					return reply.Result, reply.Err
+				case <-r.set.AwaitCommit:
+				case <-c.down():
+				}
+			}
 			return r.abandon(timeoutCause(ctx, c.outage()))
 
 		case <-down:

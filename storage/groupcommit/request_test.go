@@ -72,6 +72,11 @@ func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
 		require.ErrorIs(t, within(t, c, 1, time.Second), storage.ErrOutcomeUnknown)
 		sleep(time.Minute)
 		require.EqualValues(t, 1, db.applied.Load())
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := c.Set(ctx, storage.Set{AwaitCommit: t.Context().Done()})
+		require.NoError(t, err, "AwaitCommit outlasts the deadline")
 	})
 }
 

@@ -99,8 +99,7 @@ func (b *batch) request() *peerv1.SetManyRequest {
 
 	now := time.Now()
 	for i, write := range b.writes {
-
-		req.Sets[i] = setToProto(write.set, write.deadline.Sub(now))
+		req.Sets[i] = setToProto(write.set, min(write.commitBy.Sub(now), write.deadline.Sub(now)))
 		req.Sets[i].Traceparent = write.traceparent
 	}
 	return req

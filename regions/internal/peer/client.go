@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
@@ -22,6 +23,9 @@ import (
 // minWaitToMarkDown is how long a caller must have waited for a peer before the caller's timeout or cancellation
 // marks the peer as down. Without this minimum, a very short timeout could mark a healthy peer as down.
 const minWaitToMarkDown = 250 * time.Millisecond
+
+// slowPeerFactor times Config.HopTimeout is the longest wait for a peer that is slow, but does not hang.
+const slowPeerFactor = 3
 
 var errHopTimeout = fmt.Errorf("%w: the peer took too long", context.DeadlineExceeded)
 
@@ -38,6 +42,7 @@ type client struct {
 	sender     *sender
 	health     *health
 	attempts   *prometheus.CounterVec
+	probes     singleflight.Group // slow writes to the same peer share a probe
 }
 
 func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *prometheus.CounterVec, identity func() string) *client {
@@ -77,15 +82,42 @@ func (c *client) close() {
 // have applied the write.
 func (c *client) set(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
 	began := time.Now()
-	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
+	hopCtx, cancel := c.writeContext(ctx, node)
 	defer cancel()
 
 	hopCtx, span := startForwardSpan(hopCtx, node)
-	result, err := c.sender.send(hopCtx, node, topology, set)
+	result, err := c.sender.send(hopCtx, node, topology, set, began.Add(c.hopTimeout))
 	rpc.EndSpan(span, err)
 
 	c.observe(ctx, "set", node, began, err)
 	return result, err
+}
+
+// writeContext returns a context that ends after the hop timeout if the peer hangs. A peer that reacts to a probe in
+// the second half of that time is only slow. That peer gets more time to report the outcome of the write.
+func (c *client) writeContext(ctx context.Context, node routing.Node) (context.Context, context.CancelFunc) {
+	ctx, abort := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithTimeoutCause(ctx, slowPeerFactor*c.hopTimeout, errHopTimeout)
+
+	check := time.AfterFunc(c.hopTimeout/2, func() {
+		timeout := time.AfterFunc(c.hopTimeout/2, func() { abort(errHopTimeout) })
+		_, err, _ := c.probes.Do(node.Name, func() (any, error) {
+			probeCtx, cancelProbe := context.WithTimeout(context.WithoutCancel(ctx), c.hopTimeout)
+			defer cancelProbe()
+
+			c.probe(probeCtx, node) // a draining peer refuses the probe, but finishes its calls
+			return nil, probeCtx.Err()
+		})
+		if err == nil {
+			timeout.Stop()
+		}
+	})
+
+	return ctx, func() {
+		check.Stop()
+		cancel()
+		abort(nil)
+	}
 }
 
 // getMany reads one user's reactions at a peer, in the order of keys.

@@ -58,7 +58,7 @@ type Config struct {
 	// Dial opens connections to other nodes, or to Proxy. If it is nil, the node uses TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error) `kong:"-"`
 
-	HopTimeout time.Duration `name:"peer-timeout" default:"1s" placeholder:"DURATION" group:"Cluster:" help:"Wait this long for another node's reply."`
+	HopTimeout time.Duration `name:"peer-timeout" default:"1s" placeholder:"DURATION" group:"Cluster:" help:"Wait this long for another node's reply. A write waits up to three times as long for a slow commit."`
 }
 
 // Deps describes the local node to a Router.

@@ -22,6 +22,9 @@
 // [Config].HopTimeout, in config.go, sets how long a node waits for a peer. The default is one
 // second. The timeouts for dialing and for dead connections are constants in the same file.
 //
+// A peer must start a write's COMMIT within HopTimeout. A timeout during the COMMIT would leave the outcome unknown.
+// So both nodes wait longer for the result, unless the peer hangs or its database is down.
+//
 // # Files
 //
 //	router.go, router_read.go  the attempts of a write and of a read

@@ -62,7 +62,8 @@ type pendingWrite struct {
 	node        routing.Node
 	topology    topologyID // of the map that chose the node
 	set         storage.Set
-	deadline    time.Time
+	commitBy    time.Time  // the peer starts no COMMIT after this time
+	deadline    time.Time  // the caller stops waiting at this time
 	reply       chan reply // has room for the one reply
 	traceparent string     // the caller's span; empty if tracing is off
 
@@ -121,12 +122,15 @@ func (s *sender) close() {
 }
 
 // send sends a write to a peer at most once, and waits for the reply. ctx must have a deadline.
-func (s *sender) send(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
+func (s *sender) send(
+	ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set, commitBy time.Time,
+) (storage.Result, error) {
 	deadline, _ := ctx.Deadline()
 	write := &pendingWrite{
 		node:        node,
 		topology:    topologyID{topology.Epoch, topology.Hash()},
 		set:         set,
+		commitBy:    commitBy,
 		deadline:    deadline,
 		reply:       make(chan reply, 1),
 		traceparent: rpc.Traceparent(ctx),

@@ -165,6 +165,30 @@ func TestSetWithoutKeyIsNotRetriedAfterLostReply(t *testing.T) {
 	}
 }
 
+// R44: on a loaded machine, a commit can outlast the hop timeout while slots move between nodes.
+func TestSetWaitsForSlowPeerButNotForDeadPeer(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		c.home.store.AfterSet = func(ctx context.Context, set storage.Set) error {
+			<-time.After(2 * defaultHopTimeout)
+			if ctx.Err() == nil || set.AwaitCommit == nil { // only the wait for the COMMIT may be extended
+				return storage.ErrOutcomeUnknown
+			}
+			return nil
+		}
+		c.mustSet("")
+
+		time.AfterFunc(maxBatchDelay, func() { _ = c.home.server.Shutdown(t.Context()) })
+		c.mustSet("") // the home node drains during this write
+		c.mustSet("") // connects to the second node
+
+		c.isolateFront(testkit.BlackHole)
+		began := time.Now()
+		_, err := c.set("")
+		require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
+		require.Equal(t, defaultHopTimeout, time.Since(began))
+	})
+}
+
 // R9: an undo beyond the quota stores no key, so a late copy could remove a newer reaction.
 func TestSetWithUnstoredKeyIsNotRetried(t *testing.T) {
 	t.Parallel()

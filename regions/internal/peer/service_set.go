@@ -101,6 +101,8 @@ func (s service) set(ctx context.Context, arrived time.Time, item *peerv1.SetIte
 		return storage.Result{}, &rpc.NothingChangedError{Cause: err}
 	}
 
+	set.AwaitCommit = ctx.Done() // the timeout limits only the start of the COMMIT
+
 	timeout := rpc.TimeToServe(time.Duration(item.GetTimeoutMicros())*time.Microsecond, deps.MaxDeadline)
 	ctx, cancel := context.WithDeadlineCause(ctx, arrived.Add(timeout), rpc.ErrTimeout)
 	defer cancel()

@@ -112,7 +112,7 @@ type SetItem struct {
 	Reaction        v1.Reaction `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
 	IdempotencyKey  string      `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	ExpectedVersion *int64      `protobuf:"varint,5,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
-	// How long the forwarding node waits for this write, in microseconds from the moment it sent the
+	// How long the peer has to start the commit, in microseconds from the moment the caller sent the
 	// call.
 	TimeoutMicros int64 `protobuf:"varint,6,opt,name=timeout_micros,json=timeoutMicros,proto3" json:"timeout_micros,omitempty"`
 	// The parts that the limits of the forwarding node forbid this write to store.
