@@ -36,8 +36,8 @@ const (
 )
 
 var (
-	errDeleted    = errors.New("the video is deleted: restore it first")
-	errWasDeleted = errors.New("rejected earlier, because the video was deleted: restore it, and import its lines as a new file")
+	errDeleted    = errors.New(`the video is deleted: run "likewise video enable" first`)
+	errWasDeleted = errors.New(`rejected earlier for a deleted video: run "likewise video enable", and import its lines as a new file`)
 )
 
 // Importer imports reactions from CSV or JSON lines files. Store, SlotOf, Reject and Progress are required.

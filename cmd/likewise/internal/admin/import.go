@@ -229,6 +229,9 @@ func openSeekable(name string) (file *os.File, size int64, err error) {
 	if size, err = io.Copy(file, content); err != nil {
 		file.Close()
 	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("the gzip data is truncated: copy or create the file again")
+	}
 
 	return file, size, err
 }
