@@ -89,9 +89,10 @@ test-release: build ## Build a release in bin/release, and test its archives, pa
 	e2e/environments/with-programs --release goreleaser release --snapshot --clean
 	e2e/environments/with-programs --release go test -count=1 -timeout 30m -tags release $(call tagged,release)
 
-soak: build ## Run the simulation and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
+soak: build ## Run the simulation, the model test and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
 	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions/nodetest
+	for seed in $(or $(SEED),$${RANDOM}{0..9}); do LIKEWISE_SEED=$$seed LIKEWISE_FULL_SIZE=1 go test -count=1 -run '^TestModel' ./cmd/likewise; done
 	LIKEWISE_SOAK=$(or $(DURATION),10m) go test -count=1 -tags faults,soak -v -timeout 0 -run TestSoak ./e2e/faults/scenarios
 
 bench: build ## Compare with two small services (ARGS="-rounds 3"), or measure the background jobs (JOBS=1); needs Linux

@@ -10,11 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 
-	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/projection"
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -29,49 +26,29 @@ func queryLines(t *testing.T, conn *pgx.Conn, sql string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// requireViewAndExport checks that the SQL view video_counts and ExportCounts both return the CSV lines in want.
-func requireViewAndExport(t *testing.T, store *sqlstore.Store, conn *pgx.Conn, want string) {
-	t.Helper()
-	require.Equal(t, want, queryLines(t, conn, "SELECT concat_ws(',', video_id, likes::TEXT, dislikes::TEXT) FROM video_counts ORDER BY video_id"))
-	storagetest.AwaitSnapshot(t, store.DB)
-	var file strings.Builder
-	require.NoError(t, ExportCounts(t.Context(), store.DB, &file, "csv", func() {}))
-	require.Equal(t, "video_id,likes,dislikes\n"+want, file.String())
-}
-
-// R29
-func TestCountsViewEqualsExportAndRows(t *testing.T) {
-	t.Parallel()
-	for _, mode := range []projection.Mode{projection.Sync, projection.Async} {
-		t.Run(fmt.Sprint(mode), func(t *testing.T) {
-			t.Parallel()
-			url := storagetest.URL(t)
-			store, conn, next := storagetest.Open(t, url), storagetest.Conn(t, url), storagetest.RandomSets(4, 20)
-			if mode == projection.Async {
-				storagetest.CountAsynchronously(t, store)
-				storagetest.RunJob(t, projection.New(store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
-			}
-			storagetest.WriteMany(t, store, 200, func(int) storage.Set { return next() })
-			storagetest.Exec(t, conn, "INSERT INTO videos (video_id, state, updated_at) VALUES ('video-0', 1, now()), ('video-1', 3, now()), ('video-2', 2, now())")
-			wait.Until(t, "all changes are counted", func() bool { return storagetest.Backlog(t, conn) == 0 })
-			requireViewAndExport(t, store, conn, queryLines(t, conn, `SELECT concat_ws(',', video_id, sum((reaction = 1)::INT4)::TEXT, sum((reaction = 2)::INT4)::TEXT)
-				FROM reactions WHERE video_id <> 'video-1' GROUP BY video_id ORDER BY video_id`))
-		})
-	}
-}
-
 // loadShards gives the videos 1, 2 and so on three counter shards each. Video n has 3n likes and 3 dislikes.
 const loadShards = `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 	SELECT n::TEXT, 100 * s, n, 1, 1, now() FROM generate_series(1, $1::INT8) AS v (n), generate_series(0, 2) AS shards (s)`
 
-// The export reads 10,000 counter shards per query, and each video here has three. So one video's shards are split
+// R29. The export reads 10,000 counter shards per query, and each video here has three. So one video's shards are split
 // between two queries, and must still be summed.
 func TestExportCountsSumsShardsAcrossPages(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	conn := storagetest.Conn(t, url)
 	storagetest.Exec(t, conn, loadShards, 3400)
-	requireViewAndExport(t, storagetest.Open(t, url), conn, queryLines(t, conn, "SELECT n::TEXT || ',' || (3 * n)::TEXT || ',3' FROM generate_series(1, 3400) AS v (n) ORDER BY n::TEXT"))
+	storagetest.Exec(t, conn, "INSERT INTO videos (video_id, state, updated_at) VALUES ('1', 3, now()), ('2', 2, now()), ('3', 1, now())")
+
+	want := queryLines(t, conn, "SELECT n::TEXT || ',' || (3 * n)::TEXT || ',3' FROM generate_series(2, 3400) AS v (n) ORDER BY n::TEXT")
+	view := queryLines(t, conn, "SELECT concat_ws(',', video_id, likes::TEXT, dislikes::TEXT) FROM video_counts ORDER BY video_id")
+	require.Equal(t, want, view, "only the deleted video 1 is missing")
+
+	db := storagetest.Open(t, url).DB
+	storagetest.AwaitSnapshot(t, db)
+
+	var file strings.Builder
+	require.NoError(t, ExportCounts(t.Context(), db, &file, "csv", func() {}))
+	require.Equal(t, "video_id,likes,dislikes\n"+want, file.String())
 }
 
 // guideSite is a test database with the example table of posts from deploy/docs/sql.md, and that guide's example
