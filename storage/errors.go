@@ -19,6 +19,7 @@ var ErrClosing = errors.New("committer is closing")
 
 // OverloadedError means that admission control rejected the write before any attempt: the
 // queue is full, the wait would be too long, or the deadline cannot be met.
+// It also refuses a write that repeats a reaction which an incomplete erasure will undo.
 type OverloadedError struct {
 	// RetryAfter is how long the client should wait before it retries.
 	RetryAfter time.Duration

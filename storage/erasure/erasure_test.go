@@ -265,6 +265,8 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 		require.NoError(t, err)
 		return r
 	}
+	old := storagetest.Set("old", person, storage.Like)
+	require.NoError(t, db.store.SetAll(t.Context(), old)[0].Err)
 	first, second := requestRow(), requestRow()
 	require.EqualValues(t, person, complete(first).User)
 	require.Equal(t, first.DueAt, second.DueAt, "a new request must not postpone the erasure")
@@ -274,7 +276,9 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	require.EqualValues(t, person, complete(second).User)
 
 	// The requests overlapped and have all ended, but the job still has work.
-	db.like(person, 1)
+	require.ErrorAs(t, db.store.SetAll(t.Context(), old)[0].Err, new(*storage.OverloadedError), "the job will undo this like")
+	storagetest.Write(t, db.store, "new", person, storage.Like)
+	require.False(t, storagetest.Write(t, db.store, "new", person, storage.Like).Changed)
 	db.pass()
 	require.Equal(t, 1, db.likes(), "a like after the last request must stay")
 }

@@ -165,6 +165,7 @@ func analyzedURL(t *testing.T) string {
 		`INSERT INTO idempotency SELECT i % 256, 'user-' || i, 'video-' || i % 1000, 'key', '', 0, 1, 1, true, now() + '1 hour' FROM generate_series(1, 10) AS i`,
 		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, 10) AS i`,
 		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO erasures SELECT 'hash-' || i, '', now(), now() FROM generate_series(1, 10) AS i`,
 	} {
 		_, err := conn.Exec(t.Context(), statement)
 		require.NoError(t, err, statement)

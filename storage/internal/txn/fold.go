@@ -37,6 +37,7 @@ type row struct {
 	counterSlot storage.Slot // names the counter shard that counts the reaction
 	versionRead int64        // the version in the database, or 0 if the database has no such row
 	updatedAt   time.Time    // if zero, the row gets the time of this transaction
+	erasing     bool         // an incomplete erasure covers this version of the row
 }
 
 // idempotencyRecord is the request hash and the result stored under an idempotency key.
@@ -179,6 +180,12 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc
 		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: set.Desired, Changed: r.Reaction != set.Desired}}
 	}
 
+	// Repeating a reaction leaves its row unchanged, so the erasure would undo the acknowledged write. The client must
+	// retry after the erasure. The error is not UnavailableError, because that error sends the write to other nodes.
+	if r.erasing && set.Cause == storage.CauseUser && set.Desired == r.Reaction && set.Desired != storage.None {
+		return Reply{Err: &storage.OverloadedError{RetryAfter: time.Second}}
+	}
+
 	// Store the timestamp of an imported reaction even if the reaction is unchanged. Otherwise an older record later
 	// in the import file could overwrite this newer record. Unix time 0 means that the record has no timestamp.
 	imported := set.ImportedTime
@@ -294,6 +301,7 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 	result.Version = r.Version
 
 	r.Reaction = set.Desired
+	r.erasing = false
 	r.updatedAt = set.ImportedTime
 	if set.Desired == storage.None {
 		// An undone reaction gets the transaction's time (zero means now()), never an imported time. The retention

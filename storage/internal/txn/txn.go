@@ -242,7 +242,9 @@ func (snap *snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys 
 func (snap *snapshot) readRows(rows pgx.Rows) error {
 	var k key
 	var r row
-	_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot, &r.updatedAt}, func() error {
+	columns := []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot, &r.updatedAt, &r.erasing}
+
+	_, err := pgx.ForEachRow(rows, columns, func() error {
 		found := r
 		found.versionRead = r.Version
 		snap.rows[k] = &found

@@ -14,3 +14,6 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}erasures (
 
 -- The job finds incomplete erasures.
 CREATE INDEX IF NOT EXISTS erasures_pending ON {{.Schema}}erasures (due_at) WHERE user_id <> '';
+
+-- A write finds its user's incomplete erasure.
+CREATE INDEX IF NOT EXISTS erasures_by_user ON {{.Schema}}erasures (user_id, cutoff) WHERE user_id <> '';

@@ -176,6 +176,9 @@ CREATE TABLE IF NOT EXISTS public.erasures (
 -- The job finds incomplete erasures.
 CREATE INDEX IF NOT EXISTS erasures_pending ON public.erasures (due_at) WHERE user_id <> '';
 
+-- A write finds its user's incomplete erasure.
+CREATE INDEX IF NOT EXISTS erasures_by_user ON public.erasures (user_id, cutoff) WHERE user_id <> '';
+
 -- The key for the hashes of erased user ids. It never changes, so every backup has it.
 CREATE TABLE IF NOT EXISTS public.erasure_key (
     id     INT8 NOT NULL,
@@ -232,7 +235,7 @@ SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'euro
 
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, '301d17f612fe01da')
+VALUES (1, 1, 'aa4060577b3bc872')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
