@@ -82,56 +82,54 @@ func (k hashKey) hash(user storage.UserID) string {
 // id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
+func (k hashKey) receipt(r record) Receipt { return Receipt{k.id(), r.Hash, r.Cutoff} }
+
 // Request stores a request to undo the reactions that a user has made until now. Calling it again is safe. It returns
 // the user's Receipt, followed by one for each id that was merged into the user. It passes each Receipt to log before
 // it commits. So the application log lists every stored erasure, and an operator can repeat the erasures after
 // restoring an older backup.
-//
-// Only the hash of a merged id is known, so its erasure is stored as complete. [Repeat] finds any reactions that
-// such an id still has.
 func Request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) ([]Receipt, error) {
 	receipts, _, err := request(ctx, db, user, log)
 	return receipts, err
 }
 
-// request is like Request, but also returns the user's row.
-func request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (stored []Receipt, r record, _ error) {
+// request is like Request, but also returns the row of each receipt.
+func request(ctx context.Context, db *sqldb.DB, user storage.UserID, log func(Receipt)) (stored []Receipt, rows []record, _ error) {
 	key, now, err := readKey(ctx, db)
 	if err != nil {
-		return nil, r, err
+		return nil, nil, err
 	}
-	own := Receipt{key.id(), key.hash(user), now}
+	own := record{Hash: key.hash(user), User: user, Cutoff: now}
 
 	// A merge into the user can succeed until the erasure is stored. So the loop reads the merges again after storing
 	// the erasure, and ends when it finds no new merge. A time in the far future includes the merges after the cutoff.
 	for {
-		merged, err := mergedReceipts(ctx, db, own, now.AddDate(1, 0, 0))
+		merged, err := mergedErasures(ctx, db, key, own, now.AddDate(1, 0, 0))
 		if err != nil {
-			return nil, r, errors.Join(storage.ErrOutcomeUnknown, err)
+			return nil, nil, errors.Join(storage.ErrOutcomeUnknown, err)
 		}
 
-		receipts := append([]Receipt{own}, merged...)
+		erasures := append([]record{own}, merged...)
+		receipts := sqldb.Column(erasures, key.receipt)
 		if slices.Equal(sqldb.Column(receipts, Receipt.String), sqldb.Column(stored, Receipt.String)) {
-			return stored, r, nil
+			return stored, rows, nil
 		}
 		for _, receipt := range receipts {
 			log(receipt)
 		}
 
-		var rows []record
 		err = db.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-			tx.Queue("erasure_request", own.hash, user, now).Query(sqldb.AppendTo(&rows, pgx.RowToStructByPos[record]))
-			for _, receipt := range merged {
-				tx.Queue("erasure_request", receipt.hash, "", receipt.Cutoff)
+			rows = nil
+			for _, r := range erasures {
+				tx.Queue("erasure_request", r.Hash, r.User, r.Cutoff).Query(sqldb.AppendTo(&rows, pgx.RowToStructByPos[record]))
 			}
 			return nil
 		})
 		if err != nil {
-			return nil, r, errors.Join(storage.ErrOutcomeUnknown, err)
+			return nil, nil, errors.Join(storage.ErrOutcomeUnknown, err)
 		}
 
 		stored = receipts
-		r = rows[0]
 	}
 }
 

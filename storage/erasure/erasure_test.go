@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
@@ -140,7 +139,7 @@ func TestErasureWaitsForWriteInFlight(t *testing.T) {
 }
 
 // R55
-func TestRepeatCoversMergedIDsUntilTheirMerge(t *testing.T) {
+func TestEraseAndRepeatCoverMergedIDsUntilTheirMerge(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	// The likes stay with the old ids, as in a backup from before the merges.
@@ -161,13 +160,7 @@ func TestRepeatCoversMergedIDsUntilTheirMerge(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Len(t, receipts, 4)
-	require.NotContains(t, db.tablesWithID(), "likewise_merges")
-
-	core, audit := observer.New(zap.InfoLevel)
-	job := fastJob(db.store)
-	job.audit = zap.New(core)
-	require.NoError(t, job.pass(t.Context()))
-	require.Equal(t, 3, audit.Len(), "the job logs the user, and the ids merged before the cutoff")
+	require.Equal(t, 1, db.number("SELECT count(sealed_id) FROM likewise_merges"), "only the id that is not erased stays")
 
 	storagetest.Exec(t, db.conn, "DELETE FROM erasures; DELETE FROM likewise_merges") // the restore
 	storagetest.AwaitSnapshot(t, db.store.DB)
@@ -176,6 +169,16 @@ func TestRepeatCoversMergedIDsUntilTheirMerge(t *testing.T) {
 	db.pass()
 	require.Equal(t, 2, db.likes())
 	require.Equal(t, 2, db.number("SELECT count(*) FROM reactions WHERE reaction = 1 AND 'later' IN (user_id, video_id)"))
+
+	// Erase needs neither the job nor a search, even after an interrupted call.
+	merge("interrupted", person)
+	db.request(person)
+	merge("first", "second")
+	merge("second", person)
+	storagetest.Write(t, db.store, "later", "second", storage.Like)
+	db.erase(time.Hour)
+	require.Equal(t, 3, db.likes())
+	require.Zero(t, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"))
 }
 
 // R55
@@ -256,9 +259,9 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	requestRow := func() record {
-		_, r, err := request(t.Context(), db.store.DB, person, func(Receipt) {})
+		_, rows, err := request(t.Context(), db.store.DB, person, func(Receipt) {})
 		require.NoError(t, err)
-		return r
+		return rows[0]
 	}
 	complete := func(r record) record {
 		r, err := Eraser{Store: db.store}.complete(t.Context(), r, db.store.Identity())

@@ -94,20 +94,13 @@ func Pending(ctx context.Context, db *sqldb.DB) (int, time.Duration, error) {
 	return len(pending), max(0, db.Clock().Now().Sub(pending[0].DueAt)), err
 }
 
-// finish logs the receipts of one erasure, and carries the erasure out. The erasure's request may have ended long
+// finish logs the receipt of one erasure, and carries the erasure out. The erasure's request may have ended long
 // ago, so the user's reactions from after the cutoff stay.
 func (j *Job) finish(ctx context.Context, key hashKey, r record, identity string) error {
-	own := Receipt{key.id(), r.Hash, r.Cutoff}
-	merged, err := mergedReceipts(ctx, j.eraser.Store.DB, own, r.Cutoff)
-	if err != nil {
-		return err
-	}
-	for _, receipt := range append(merged, own) {
-		j.audit.Info("erasing a user", zap.Stringer("receipt", receipt))
-	}
+	j.audit.Info("erasing a user", zap.Stringer("receipt", key.receipt(r)))
 
 	began := time.Now()
-	err = j.eraser.undo(ctx, r.User, r.Cutoff, func() {
+	err := j.eraser.undo(ctx, r.User, r.Cutoff, func() {
 		storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 		began = time.Now()
 	})

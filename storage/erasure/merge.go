@@ -2,6 +2,10 @@ package erasure
 
 import (
 	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"maps"
 	"slices"
 	"time"
@@ -14,44 +18,58 @@ import (
 )
 
 // RecordMerge stores keyed hashes of two ids, and the time. A later erasure of newID then covers the reactions
-// that oldID has made until now.
+// that oldID has made until now. A hash cannot find those reactions, so RecordMerge also stores oldID encrypted.
+// The first erasure that covers oldID removes the encrypted id.
 func RecordMerge(ctx context.Context, db *sqldb.DB, oldID, newID storage.UserID) error {
 	key, _, err := readKey(ctx, db)
 	if err != nil {
 		return err
 	}
 
-	_, err = readRecords(ctx, db, "erasure_insert_merge", key.hash(newID), key.hash(oldID))
+	sealed := key.sealer(newID).Seal(nil, nil, []byte(oldID), nil)
+	_, err = readRecords(ctx, db, "erasure_insert_merge", key.hash(newID), key.hash(oldID), sealed)
 	return err
+}
+
+// sealer returns the cipher for the ids that were merged into newID. The stored hash of newID does not reveal its key.
+func (k hashKey) sealer(newID storage.UserID) cipher.AEAD {
+	// These calls cannot fail with a key of 32 bytes.
+	key, _ := hkdf.Key(sha256.New, []byte(k), nil, string(newID), 32)
+	block, _ := aes.NewCipher(key)
+	sealer, _ := cipher.NewGCMWithRandomNonce(block)
+	return sealer
 }
 
 // merge is a row of the table likewise_merges.
 type merge struct {
-	OldHash string
-	At      time.Time
+	OldHash  string
+	At       time.Time
+	SealedID []byte
 }
 
-// mergedReceipts returns a receipt for each id that was merged into an erased user before the given time, directly or
-// through other ids. Each receipt's cutoff is the time of the id's merge. The receipts are sorted by hash.
-func mergedReceipts(ctx context.Context, db *sqldb.DB, erased Receipt, before time.Time) ([]Receipt, error) {
-	found := map[string]Receipt{}
+// mergedErasures returns an erasure for each id that was merged into a user before the given time, directly or
+// through other ids. Each cutoff is the time of the id's merge. The erasures are sorted by hash.
+func mergedErasures(ctx context.Context, db *sqldb.DB, key hashKey, user record, before time.Time) ([]record, error) {
+	found := map[string]record{}
 
-	var follow func(newHash string, before time.Time) error
-	follow = func(newHash string, before time.Time) error {
+	var follow func(into record, before time.Time) error
+	follow = func(into record, before time.Time) error {
 		return sqlstore.WalkPages(func(after merge) ([]merge, error) {
-			return sqldb.Collect(ctx, db.Transact, pgx.RowToStructByPos[merge], "erasure_list_merges", newHash, after.OldHash, after.At)
+			return sqldb.Collect(ctx, db.Transact, pgx.RowToStructByPos[merge], "erasure_list_merges", into.Hash, after.OldHash, after.At)
 		}, func(m merge) error {
 			// An old id may still be in use. Reactions that it gained after its own merge never reached the erased user.
 			if m.At.After(before) || !m.At.After(found[m.OldHash].Cutoff) {
 				return nil
 			}
 
-			found[m.OldHash] = Receipt{erased.keyID, m.OldHash, m.At}
-			return follow(m.OldHash, m.At)
+			// Open fails if an earlier erasure has removed the sealed id. That erasure undoes the reactions, so no id is needed.
+			oldID, _ := key.sealer(into.User).Open(nil, nil, m.SealedID, nil)
+			found[m.OldHash] = record{Hash: m.OldHash, User: storage.UserID(oldID), Cutoff: m.At}
+			return follow(found[m.OldHash], m.At)
 		})
 	}
-	err := follow(erased.hash, before)
+	err := follow(user, before)
 
-	delete(found, erased.hash) // merges in both directions lead back to the user
-	return sqldb.Column(slices.Sorted(maps.Keys(found)), func(hash string) Receipt { return found[hash] }), err
+	delete(found, user.Hash) // merges in both directions lead back to the user
+	return sqldb.Column(slices.Sorted(maps.Keys(found)), func(hash string) record { return found[hash] }), err
 }

@@ -27,24 +27,45 @@ type Eraser struct {
 // Erase stores an erasure request, and undoes all the user's reactions before it returns. The erasure therefore does
 // not affect reactions that the user makes afterwards. If Erase returns storage.ErrOutcomeUnknown, the background
 // [Job] may still undo the reactions from before the request.
+//
+// Erase also undoes the reactions that merged ids made before their merge.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	_, r, err := request(ctx, e.Store.DB, user, log)
+	_, rows, err := request(ctx, e.Store.DB, user, log)
 	if err != nil {
 		return Result{}, err
 	}
 
-	identity := e.Store.Identity()
-	if err = e.Store.WaitForWriters(ctx); err == nil {
-		// The caller is still waiting, so no cutoff is needed. A cutoff would miss reactions dated by a fast clock.
-		err = e.undo(ctx, user, time.Time{}, func() {})
-	}
-	if err == nil {
-		r, err = e.complete(ctx, r, identity)
-	}
+	own, err := e.finish(ctx, rows[0], rows[1:])
 	if err != nil {
 		return Result{}, errors.Join(storage.ErrOutcomeUnknown, err)
 	}
-	return r.result(), nil
+	return own.result(), nil
+}
+
+// finish carries out the stored erasures of a user and of the user's merged ids. It returns the user's updated row.
+func (e Eraser) finish(ctx context.Context, own record, merged []record) (record, error) {
+	identity := e.Store.Identity()
+	if err := e.Store.WaitForWriters(ctx); err != nil {
+		return own, err
+	}
+
+	// The caller is still waiting, so no cutoff is needed. A cutoff would miss reactions dated by a fast clock.
+	if err := e.undo(ctx, own.User, time.Time{}, func() {}); err != nil {
+		return own, err
+	}
+
+	for _, r := range merged {
+		if r.User == "" {
+			continue // already complete
+		}
+		if err := e.undo(ctx, r.User, r.Cutoff, func() {}); err != nil {
+			return own, err
+		}
+		if _, err := e.complete(ctx, r, identity); err != nil {
+			return own, err
+		}
+	}
+	return e.complete(ctx, own, identity)
 }
 
 // undo sets a user's reactions to NONE. If before is not zero, it undoes only older reactions. It calls pause before

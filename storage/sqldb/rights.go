@@ -117,10 +117,11 @@ func (d *Traits) Grants(role string) []Grant {
 	case WriteRole:
 		return []Grant{
 			{Rights: "SELECT", Tables: append([]string{"topology", "erasure_key"}, placements...)},
-			{Rights: "SELECT, INSERT", Tables: []string{"audits", "likewise_merges"}},
+			{Rights: "SELECT, INSERT", Tables: []string{"audits"}},
 			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
 			{Rights: "SELECT, INSERT, DELETE", Tables: []string{"changes"}},
-			{Rights: "SELECT, INSERT, UPDATE", Tables: append(heartbeat, "nodes", "videos", "cursors", "erasures", "likewise_imports")},
+			{Rights: "SELECT, INSERT, UPDATE", Tables: append(heartbeat,
+				"nodes", "videos", "cursors", "erasures", "likewise_imports", "likewise_merges")},
 			{Rights: "SELECT, INSERT, UPDATE, DELETE", Tables: []string{"reactions", "counter_shards", "idempotency"}},
 		}
 	case SiteRole:

@@ -122,7 +122,7 @@ SELECT video_id, 7, 1, 0, 0, 0, 0, '', '', now() FROM videos;
 INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_before, likes_after, dislikes_after, cause, actor, created_at)
 SELECT video_id, 7, n, 0, 0, 0, 0, '', '', now() - n * INTERVAL '1 second' FROM videos, generate_series(2, 100) AS g (n) WHERE video_id IN ('video-1', 'video-3');
 INSERT INTO erasures (user_hash, user_id, cutoff, due_at) SELECT md5(video_id), '', now(), now() FROM videos;
-INSERT INTO likewise_merges SELECT user_hash, user_hash, cutoff FROM erasures;
+INSERT INTO likewise_merges SELECT user_hash, user_hash, cutoff, 'sealed' FROM erasures;
 ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
 
 // writesPerStep is the maximum number of reactions that one call of bigDatabase.write changes.

@@ -64,7 +64,6 @@ type userErase struct {
 func (*userErase) Help() string {
 	return `Store the request, print its receipts, and wait until a running node has undone the user's reactions. Ctrl-C ends
 only the wait. Keep the receipts: --repeat needs them after a restore. The command needs the rights of the write role.
-If ids were merged into the user, the command first searches all rows for their reactions from before the merge.
 
 A keyed hash of the id stays in the database. With the write role or a backup, an attacker can find the id by trying candidates.
 
@@ -106,12 +105,6 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 
-	if merged := receipts[1:]; len(merged) > 0 {
-		if _, err := searchAndErase(ctx, std, store, merged); err != nil {
-			return err
-		}
-	}
-
 	return c.await(ctx, std, store, receipts)
 }
 
@@ -140,9 +133,17 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 			"if users were erased, give the uncompressed logs of all nodes"))
 	}
 
-	found, err := searchAndErase(ctx, std, store, receipts)
+	bar := cli.NewProgress(std, "searching for the users", -1)
+	searched := 0
+	found, err := erasure.Repeat(ctx, store, receipts, func() {
+		searched++
+		if searched%pageSize == 0 {
+			bar.Add(pageSize)
+		}
+	})
+	bar.Clear()
 	if err != nil {
-		return err
+		return fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
 	}
 
 	fmt.Fprintf(c.textStreams(std).Out, "%s in the log, %d to erase again\n", cli.Plural(len(receipts), "erased user"), found)
@@ -153,24 +154,6 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 
 	return cli.WithStatus(cli.StatusRefused, fmt.Errorf("skipped %s, the first in line %d",
 		cli.Plural(len(damaged), "damaged receipt"), damaged[0]))
-}
-
-// searchAndErase runs erasure.Repeat with a progress bar.
-func searchAndErase(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) (int, error) {
-	bar := cli.NewProgress(std, "searching for the users", -1)
-	defer bar.Clear()
-
-	searched := 0
-	found, err := erasure.Repeat(ctx, store, receipts, func() {
-		searched++
-		if searched%pageSize == 0 {
-			bar.Add(pageSize)
-		}
-	})
-	if err != nil {
-		return 0, fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
-	}
-	return found, nil
 }
 
 // await waits until the nodes have carried out the erasures, and prints the result.

@@ -190,14 +190,6 @@ CREATE TABLE IF NOT EXISTS public.erasure_key (
 DO $$ BEGIN INSERT INTO public.erasure_key (id, secret) VALUES (1, gen_random_uuid()::TEXT) ON CONFLICT (id) DO NOTHING;
 EXCEPTION WHEN undefined_function THEN INSERT INTO public.erasure_key (id, secret) VALUES (1, md5(random()::TEXT || clock_timestamp()::TEXT)) ON CONFLICT (id) DO NOTHING; END $$;
 
--- One row for each merge of an old user id into a new one, so that an erasure of the new id covers the old id. Both hashes use the key in erasure_key.
-CREATE TABLE IF NOT EXISTS public.likewise_merges (
-    new_hash  TEXT COLLATE "C"     NOT NULL,
-    old_hash  TEXT COLLATE "C"     NOT NULL,
-    merged_at TIMESTAMPTZ NOT NULL,
-    CONSTRAINT likewise_merges_pkey PRIMARY KEY (new_hash, old_hash, merged_at)
-);
-
 -- One row for each imported file. An interrupted import continues after last_line. deleted maps each deleted video to the range of lines that the import rejected.
 CREATE TABLE IF NOT EXISTS public.likewise_imports (
     file_hash  TEXT COLLATE "C"     NOT NULL,
@@ -213,6 +205,18 @@ CREATE OR REPLACE VIEW public.video_counts AS
 SELECT c.video_id, c.likes, c.dislikes
   FROM (SELECT video_id, sum(likes)::INT8 AS likes, sum(dislikes)::INT8 AS dislikes FROM public.counter_shards GROUP BY video_id) AS c
  WHERE NOT EXISTS (SELECT 1 FROM public.videos AS v WHERE v.video_id = c.video_id AND v.state = 3);
+
+-- One row for each merge of an old user id into a new one, so that an erasure of the new id covers the old id. Both hashes use the key in erasure_key. sealed_id is the old id, encrypted with that key and the new id. It is NULL once an erasure covers the old id.
+CREATE TABLE IF NOT EXISTS public.likewise_merges (
+    new_hash  TEXT COLLATE "C"     NOT NULL,
+    old_hash  TEXT COLLATE "C"     NOT NULL,
+    merged_at TIMESTAMPTZ NOT NULL,
+    sealed_id BYTEA,
+    CONSTRAINT likewise_merges_pkey PRIMARY KEY (new_hash, old_hash, merged_at)
+);
+
+-- An erasure finds the sealed copies of its id.
+CREATE INDEX IF NOT EXISTS likewise_merges_by_old ON public.likewise_merges (old_hash, merged_at) WHERE sealed_id IS NOT NULL;
 
 -- The region that serves each slot. The highest epoch is the current one.
 CREATE TABLE IF NOT EXISTS public.topology (
@@ -235,7 +239,7 @@ SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'euro
 
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, 'aa4060577b3bc872')
+VALUES (1, 1, 'dab2588cae97ad93')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
@@ -251,7 +255,7 @@ GRANT USAGE ON SCHEMA public TO likewise_write;
 GRANT SELECT ON TABLE public.topology, public.erasure_key TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT ON TABLE public.audits, public.likewise_merges TO likewise_write;
+GRANT SELECT, INSERT ON TABLE public.audits TO likewise_write;
 
 -- Nodes.
 GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
@@ -260,7 +264,7 @@ GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
 GRANT SELECT, INSERT, DELETE ON TABLE public.changes TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, UPDATE ON TABLE public.heartbeat, public.nodes, public.videos, public.cursors, public.erasures, public.likewise_imports TO likewise_write;
+GRANT SELECT, INSERT, UPDATE ON TABLE public.heartbeat, public.nodes, public.videos, public.cursors, public.erasures, public.likewise_imports, public.likewise_merges TO likewise_write;
 
 -- Nodes.
 GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE public.reactions, public.counter_shards, public.idempotency TO likewise_write;
