@@ -41,6 +41,9 @@ const (
 	maxHandshakeBytes = 6 << 10
 )
 
+// WindowBytes must be the server's HTTP/2 flow-control window, both for a connection and for a stream.
+const WindowBytes = 64 << 10
+
 // maxFields is the number of header fields beyond which a request closes its connection, before net/http parses them.
 const maxFields = 256
 
@@ -125,6 +128,7 @@ type conn struct {
 	pending int           // the charge for requests outside the handler
 	queued  int           // the charge for frames that arrived during a Write, until their answers are sent
 	kept    int           // the charge for write buffers and queues, see keepLocked
+	unread  int           // the charge for HTTP/2 bodies that no handler has read, see addUnreadLocked
 	streams int           // the open HTTP/2 requests
 	fields  int           // the header lines of the current HTTP/1.1 request
 	evicted int           // what the connection held at its eviction, until Close
@@ -246,6 +250,9 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	if kind == headersFrame {
 		c.setLocked(&c.pending, c.pending+headerBlockBytes)
 	}
+	if kind == dataFrame {
+		c.addUnreadLocked(min(size, maxRecordBytes))
+	}
 	if c.writing.Load() { // net/http queues its answer, such as that to a PING, until the client reads
 		c.setLocked(&c.queued, c.queued+fieldBytes)
 		c.keepLocked(c.queued)
@@ -256,6 +263,14 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	}
 	c.message += min(size, maxRecordBytes)
 	c.setLocked(&c.buffers, max(c.buffers, 6*(c.message-freeBufferBytes))) // TLS, the frame reader and two HPACK decoders have buffers
+}
+
+// addUnreadLocked changes the charge for buffered HTTP/2 bodies. The connection's window does not bound them: net/http
+// (Go 1.26) refunds a reset stream's body twice if the handler still reads it, so a client can grow that window.
+// net/http discards bodies without notice, so the charge is at most what the open requests can buffer.
+func (c *conn) addUnreadLocked(size int) {
+	requests := c.streams + c.pending/headerBlockBytes
+	c.setLocked(&c.unread, min(max(c.unread+size, 0), requests*WindowBytes))
 }
 
 // keepLocked charges for a write buffer or queue of HTTP/2 until the connection closes. net/http never shrinks them.

@@ -11,6 +11,7 @@ import (
 const (
 	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
+	dataFrame         = 0
 	headersFrame      = 1
 	goAway            = 7
 	continuationFrame = 9

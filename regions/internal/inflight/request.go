@@ -76,7 +76,11 @@ func (r *request) Read(p []byte) (int, error) {
 	}
 
 	n, err := r.ReadCloser.Read(p)
-	r.conn.set(&r.held, held+3*n) // a growing buffer, and the decoded message
+
+	r.conn.budget.mu.Lock()
+	defer r.conn.budget.mu.Unlock()
+	r.conn.addUnreadLocked(-n)
+	r.conn.setLocked(&r.held, held+3*n) // a growing buffer, and the decoded message
 
 	// net/http stores even undeclared trailers (headers that follow the body) of HTTP/1.1. No handler reads trailers.
 	if r.original.ProtoMajor == 1 {
@@ -182,6 +186,7 @@ func (r *request) finish(w http.ResponseWriter) {
 			r.conn.budget.mu.Lock()
 			defer r.conn.budget.mu.Unlock()
 			r.conn.streams--
+			r.conn.addUnreadLocked(0)
 			r.conn.keepLocked(buffers)
 			r.conn.setLocked(&r.held, 0)
 		}()
