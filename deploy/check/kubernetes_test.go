@@ -50,7 +50,7 @@ func TestKubernetesVolumesReferToExistingResources(t *testing.T) {
 			for _, volume := range pod.Spec.Volumes {
 				if volume.ConfigMap.Name != "" {
 					require.NotEmpty(t, m.configMap(t, volume.ConfigMap.Name), name)
-				} else {
+				} else if volume.EmptyDir == nil {
 					require.Contains(t, m.secrets(), volume.Secret.SecretName, name)
 				}
 			}

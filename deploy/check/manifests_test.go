@@ -44,6 +44,7 @@ type pod struct {
 		AutomountServiceAccountToken, EnableServiceLinks *bool
 		Containers                                       []container
 		Volumes                                          []struct {
+			EmptyDir  *struct{}
 			Secret    struct{ SecretName string }
 			ConfigMap reference
 		}

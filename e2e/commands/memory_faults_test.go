@@ -114,19 +114,20 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 	serve := f.singleNode(f.database(t, "eu"), "--tls-cert", cert, "--tls-key", key)
 	direct := []string{"--trusted-proxies", "none"}
 
+	const briefly = 20 * time.Millisecond
 	loads := []struct {
 		conns, networks, mostMB int
 		duration                time.Duration
 		flags                   []string
-		reconnect               bool
+		hold                    time.Duration // after this time, a client reconnects
 	}{
-		{20, 1, 100, 2 * time.Second, nil, false},
-		{20, 1, 100, 2 * time.Second, direct, false},
-		{20, 1, 100, 4 * time.Second, nil, true},
-		{2000, 1, 400, 6 * time.Second, nil, false},
-		{2000, 1, 400, 6 * time.Second, direct, false},
-		{2000, 1, 400, 6 * time.Second, direct, true},
-		{2000, 200, 400, 6 * time.Second, direct, false},
+		{20, 1, 100, 2 * time.Second, nil, time.Hour},
+		{20, 1, 100, 2 * time.Second, direct, time.Hour},
+		{20, 1, 100, 4 * time.Second, nil, briefly},
+		{2000, 1, 400, 6 * time.Second, nil, time.Hour},
+		{2000, 1, 400, 6 * time.Second, direct, time.Hour},
+		{2000, 1, 400, 6 * time.Second, direct, briefly},
+		{2000, 200, 400, 6 * time.Second, direct, time.Hour},
 	}
 	if testing.Short() {
 		loads = loads[1:3]
@@ -134,7 +135,7 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 
 	for shape, wire := range attacks() {
 		for _, load := range loads {
-			name := fmt.Sprintf("%s/%d from %d flag=%t reconnect=%t", shape, load.conns, load.networks, load.flags != nil, load.reconnect)
+			name := fmt.Sprintf("%s/%d from %d flag=%t hold=%s", shape, load.conns, load.networks, load.flags != nil, load.hold)
 			t.Run(name, func(t *testing.T) {
 				n := startNode(t, slices.Concat(serve, load.flags))
 				before := memoryOf(t, n).VmRSS
@@ -146,7 +147,7 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 					from := net.IPv4(127, 1, byte(i%load.networks), 1)
 					attackers.Go(func() {
 						for t.Context().Err() == nil {
-							attack(t.Context(), from, n.addr, payload, load.reconnect)
+							attack(t.Context(), from, n.addr, payload, load.hold)
 						}
 					})
 				}
@@ -163,9 +164,8 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 	}
 }
 
-// attack sends payload on a new connection, reads nothing, and keeps the connection open until ctx ends.
-// A brief attack closes the connection 20 ms after the handshake.
-func attack(ctx context.Context, from net.IP, addr string, payload []byte, brief bool) {
+// attack sends payload on a new connection, reads nothing, and keeps the connection open for hold, or until ctx ends.
+func attack(ctx context.Context, from net.IP, addr string, payload []byte, hold time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -182,9 +182,7 @@ func attack(ctx context.Context, from net.IP, addr string, payload []byte, brief
 
 	conn := tls.Client(socket, config)
 	_ = conn.HandshakeContext(ctx) // the node may close the connection at any time
-	if brief {
-		time.AfterFunc(20*time.Millisecond, cancel)
-	}
+	defer time.AfterFunc(hold, cancel).Stop()
 	_, _ = conn.Write(payload)
 	<-ctx.Done()
 }

@@ -36,7 +36,7 @@ type position struct {
 }
 
 // lastSeen returns the offset of the newest change that the consumer's data may include.
-func (p position) lastSeen() int64 { return p.next - 1 + p.exported }
+func (p *position) lastSeen() int64 { return p.next - 1 + p.exported }
 
 // advance moves past one change, whose attempt_id starts with attempt.
 func (p *position) advance(attempt uint32) {

@@ -66,7 +66,7 @@ func (s *snapshot) open(ctx context.Context) error {
 func (s *snapshot) readLogs(ctx context.Context) error {
 	c := s.cursor
 	slots := storage.AllSlots()[c.first:][:len(c.positions)]
-	lastSeen := sqldb.Column(c.positions, position.lastSeen)
+	lastSeen := sqldb.Column(c.positions, func(p position) int64 { return p.lastSeen() })
 
 	s.logs = s.logs[:0]
 	s.tx.Queue("changes_read_logs", slots, lastSeen).Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))

@@ -26,7 +26,7 @@ func RecordMerge(ctx context.Context, db *sqldb.DB, oldID, newID storage.UserID)
 		return err
 	}
 
-	sealed := key.sealer(newID).Seal(nil, nil, []byte(oldID), nil)
+	sealed := key.sealer(newID).Seal(nil, nil, []byte(oldID), nil) //nolint:gosec // the cipher chooses a random nonce
 	_, err = readRecords(ctx, db, "erasure_insert_merge", key.hash(newID), key.hash(oldID), sealed)
 	return err
 }

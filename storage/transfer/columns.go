@@ -134,8 +134,8 @@ func (f Format) UnusedDates(file io.ReaderAt) string {
 
 	date := regexp.MustCompile(`^\d+[-/.]\d\d?[-/.]\d+($|[ T])|^1\d{9}(\d{3})*($|\.)`)
 	findDate := func(format Format) (header []string, found bool) {
-		for l := range format.lines(file, reactionColumns()) {
-			if l.number > maxLines {
+		for l, err := range format.lines(file, reactionColumns()) {
+			if err != nil || l.number > maxLines {
 				break
 			}
 			if date.MatchString(l.fields[3]) {

@@ -169,7 +169,10 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 
 	if c.frames == nil && string(c.opening) == preface {
-		c.frames = newFrameScanner(c.chargeFrame, !c.trusted)
+		c.frames = &frameScanner{onFrame: c.chargeFrame}
+		if !c.trusted {
+			c.frames.countFields()
+		}
 	}
 	acceptable := c.frames == nil || c.frames.scan(input)
 
@@ -365,7 +368,7 @@ func (c *conn) closeIdle() {
 		_ = c.SetWriteDeadline(time.Now().Add(backoff))
 		_, _ = c.Conn.Write(goAwayFrame(lastStream)) // the client may have left
 	}
-	c.Close()
+	_ = c.Close()
 }
 
 // CloseWrite lets the server end a connection without the loss of the last response.

@@ -25,9 +25,9 @@ const (
 // frameScanner follows the HTTP/2 frames that a client sends, and counts the header fields of each request.
 // net/http has no limit on the number of fields, and spends hundreds of bytes on a field of one compressed byte.
 type frameScanner struct {
-	onFrame func(kind byte, size int)
-	decoder *hpack.Decoder // nil if the scanner counts no fields
-	fields  int            // of the current request
+	onFrame func(kind byte, size int) // runs before the payload of each frame
+	decoder *hpack.Decoder            // nil if the scanner counts no fields
+	fields  int                       // of the current request
 
 	lastStream uint32 // the highest stream id so far
 
@@ -39,20 +39,14 @@ type frameScanner struct {
 	from, to int // the range of the payload that holds header fields
 }
 
-// newFrameScanner returns a scanner that calls onFrame before the payload of each frame.
-func newFrameScanner(onFrame func(kind byte, size int), countFields bool) *frameScanner {
-	s := &frameScanner{onFrame: onFrame}
-	if !countFields {
-		return s
-	}
-
+// countFields makes the scanner decode headers. Call it before the first scan.
+func (s *frameScanner) countFields() {
 	s.decoder = hpack.NewDecoder(headerTableBytes, func(field hpack.HeaderField) {
 		s.fields++
 		if field.Name == "trailer" { // net/http stores each announced trailer like a field
 			s.fields += strings.Count(field.Value, ",")
 		}
 	})
-	return s
 }
 
 // scan takes the next bytes after the preface. It returns false for an undecodable header, or for more than maxFields.

@@ -22,7 +22,8 @@ func TestFrameScannerCountsOnlyHeaderFields(t *testing.T) {
 	)
 
 	for _, readSize := range []int{1, 7, 4096} {
-		scanner := newFrameScanner(func(byte, int) {}, true)
+		scanner := frameScanner{onFrame: func(byte, int) {}}
+		scanner.countFields()
 		for input := range slices.Chunk(slices.Repeat(largest, 2), readSize) {
 			require.True(t, scanner.scan(input))
 		}

@@ -226,7 +226,7 @@ func openSeekable(name string) (file *os.File, size int64, err error) {
 		return nil, 0, err
 	}
 
-	if size, err = io.Copy(file, content); err != nil {
+	if size, err = io.Copy(file, content); err != nil { //nolint:gosec // the operator chose the file, which may have any size
 		file.Close()
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
