@@ -113,7 +113,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
 		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 1, '')`)
 	onSameServer = strings.ReplaceAll(onSameServer, "likewise_owner", "old_owner")
-	require.Regexp(t, "(?s)does not know.*public.newer_index.*a newer release had migrated", sh.run(t, onSameServer))
+	require.Regexp(t, "(?s)does not know.*public.newer_index.*a newer release had migrated.*user merge", sh.run(t, onSameServer))
 	requireRestored(n, admin)
 	sh.run(t, `psql "$SERVER_URL" -c "ALTER ROLE old_owner NOCREATEROLE; CREATE USER deputy PASSWORD 'deputy' IN ROLE old_owner"
 		likewise restore likewise.dump --yes --database-url "`+withUser(t, admin, "deputy")+`"`)

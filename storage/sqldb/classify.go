@@ -191,6 +191,11 @@ func IsRejection(err error) bool {
 	return state != "" && !isRestart(state) && !IsLockTimeout(err) && state != "57014" // query_canceled: statement_timeout
 }
 
+// IsInvalidRow reports whether err is a data exception or a constraint violation. Other rows may still be accepted.
+func IsInvalidRow(err error) bool {
+	return ofClass(SQLState(err), "22") || ofClass(SQLState(err), "23")
+}
+
 // IsThrottled reports whether CockroachDB limits open transactions because it has no valid licence.
 func IsThrottled(err error) bool { return SQLState(err) == "XXC02" }
 

@@ -24,11 +24,12 @@ func TestWriteFailureLastsUntilAProbeSucceeds(t *testing.T) {
 		return lasted
 	}
 
-	// The sequence counts the inserted rows, even after a rollback. The trigger rejects each row that matches a pattern.
-	storagetest.Exec(t, conn, `CREATE SEQUENCE inserts; CREATE TABLE rejected AS SELECT 'cat' AS pattern;
+	// The sequence counts the inserted rows, even after a rollback. The trigger rejects cat, and each row that matches a pattern.
+	storagetest.Exec(t, conn, `CREATE SEQUENCE inserts; CREATE TABLE rejected AS SELECT '' AS pattern;
 		CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			PERFORM nextval('inserts');
-			IF NEW.video_id LIKE (TABLE rejected) THEN RAISE check_violation; END IF;
+			IF NEW.video_id = 'cat' THEN RAISE check_violation; END IF;
+			IF NEW.video_id LIKE (TABLE rejected) THEN RAISE disk_full; END IF;
 			RETURN NULL;
 		END $$;
 		CREATE CONSTRAINT TRIGGER reject AFTER INSERT ON changes INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION reject()`)
@@ -44,7 +45,7 @@ func TestWriteFailureLastsUntilAProbeSucceeds(t *testing.T) {
 
 	storagetest.Write(t, store, "cat", "ann", storage.None)
 	_, err := store.WriteFailure()
-	require.ErrorContains(t, err, "check_violation", "a commit without changes is no recovery")
+	require.ErrorContains(t, err, "disk_full", "a commit without changes is no recovery")
 
 	alter := "ALTER DATABASE " + conn.Config().Database
 	storagetest.Exec(t, conn, alter+" SET default_transaction_read_only = on")
@@ -57,4 +58,9 @@ func TestWriteFailureLastsUntilAProbeSucceeds(t *testing.T) {
 	storagetest.Exec(t, conn, alter+" RESET ALL; DELETE FROM rejected")
 	wait.Until(t, "a probe succeeds", func() bool { return failing() == 0 })
 	require.Zero(t, storagetest.Number(t, conn, "SELECT count(*) FROM reactions"))
+
+	storagetest.Exec(t, conn, "ALTER TABLE reactions ADD CHECK (video_id = 'dog')")
+	_, _ = store.Set(t.Context(), set("cat", "ann", storage.Like))
+	storage.Sleep(t.Context(), 2500*time.Millisecond) // lets the fault last for two probe intervals
+	require.Zero(t, failing(), "the constraint refuses only some ids")
 }

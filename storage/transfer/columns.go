@@ -124,15 +124,15 @@ func (f Format) checkOnlyLikes(first []string, positions []int) error {
 	return nil
 }
 
-// UnusedDates returns the name or position of a column that seems to hold dates, if the import reads no times from
-// the file. Otherwise it returns "". It tries each of the first columns as created_at, on the first lines.
-func (f Format) UnusedDates(file io.ReaderAt) string {
+// DateWarnings describes the unused columns that seem to hold dates. If the import reads times from the file, only
+// dates of deletions get a warning. DateWarnings tries each of the first columns as created_at, on the first lines.
+func (f Format) DateWarnings(file io.ReaderAt) (warnings []string) {
 	const maxColumns, maxLines = 40, 100
-	if _, chosen := f.Columns["created_at"]; chosen {
-		return ""
-	}
 
-	date := regexp.MustCompile(`^\d+[-/.]\d\d?[-/.]\d+($|[ T])|^1\d{9}(\d{3})*($|\.)`)
+	deletion := regexp.MustCompile(`(?i)delet|remov|unlik`)
+	date := regexp.MustCompile(`^\d+[-/. ](\d\d?|\pL{3})[-/. ]\d+($|[ T])` + // 2024-01-05, 05-JAN-24
+		`|^\pL{3,9} +\d\d?,? \d{4}|^20\d\d[01]\d[0-3]\d($|[ T])` + // Jan 5 2024, 20240105
+		`|^1\d{9}(\d{3})*($|\.)`) // Unix time
 	findDate := func(format Format) (header []string, found bool) {
 		for l, err := range format.lines(file, reactionColumns()) {
 			if err != nil || l.number > maxLines {
@@ -144,23 +144,29 @@ func (f Format) UnusedDates(file io.ReaderAt) string {
 		}
 		return nil, false
 	}
-	if _, used := findDate(f); used {
-		return ""
-	}
+
+	_, chosen := f.Columns["created_at"]
+	_, used := findDate(f)
 
 	for i := range maxColumns {
+		name := strconv.Itoa(i + 1)
 		trial := f
-		trial.Columns = map[string]string{"created_at": strconv.Itoa(i + 1)}
+		trial.Columns = map[string]string{}
 		maps.Copy(trial.Columns, f.Columns)
+		trial.Columns["created_at"] = name
 
-		switch header, found := findDate(trial); {
-		case found && i < len(header):
-			return header[i]
-		case found:
-			return trial.Columns["created_at"]
+		header, found := findDate(trial)
+		if i < len(header) {
+			name = header[i]
+		}
+
+		if found && deletion.MatchString(name) {
+			warnings = append(warnings, fmt.Sprintf("column %q seems to date deletions, but only the reaction NONE undoes a like", name))
+		} else if found && !chosen && !used {
+			warnings = append(warnings, fmt.Sprintf("column %q seems to hold dates, but is unused: add --columns created_at=%[1]q", name))
 		}
 	}
-	return ""
+	return warnings
 }
 
 // isHeader reports whether the file's first line holds column names. It fails if that is unclear, because a wrong

@@ -80,6 +80,7 @@ func (r *run) findSuperseded(ctx context.Context, file *io.SectionReader) error 
 }
 
 // markSuperseded compares the lines of one partition. A later line wins, unless it has a time and that time is older.
+// A line without a time counts as being as new as the line that it supersedes.
 func (r *run) markSuperseded(partition io.Reader) error {
 	newest := map[[16]byte]candidate{}
 	for {
@@ -89,8 +90,10 @@ func (r *run) markSuperseded(partition io.Reader) error {
 		}
 
 		earlier, found := newest[later.Key]
+		later.UnixMicro = cmp.Or(later.UnixMicro, earlier.UnixMicro)
+
 		loser := later
-		if later.UnixMicro == 0 || later.UnixMicro >= earlier.UnixMicro {
+		if later.UnixMicro >= earlier.UnixMicro {
 			newest[later.Key] = later
 			loser = earlier
 		}

@@ -117,7 +117,7 @@ func TestImportNeedsAgainAfterTombstoneExpired(t *testing.T) {
 	require.Equal(t, storage.Like, db.reactionOf("ann"))
 }
 
-// importInTwoChunks imports two lines of each of four users, and returns the users' reactions. The newest lines have
+// importInTwoChunks imports several lines of each of four users, and returns the users' reactions. The newest lines have
 // NONE, DISLIKE, LIKE and DISLIKE. The spaces give the file two partitions.
 func importInTwoChunks(t *testing.T, im Importer) []storage.Reaction {
 	t.Helper()
@@ -125,7 +125,7 @@ func importInTwoChunks(t *testing.T, im Importer) []storage.Reaction {
 	im.Rate = 3 // the lines in a chunk
 	db.loadWith(im, "ann,cat,NONE,2021-01-01\nbob,cat,-1,2021-01-01\ncy,cat,NONE,2021-01-01\ndi,cat,1,2021-01-01\n"+
 		"other,cat,1,"+strings.Repeat(" ", partitionBytes)+"\n"+
-		"ann,cat,1,2020-01-01\nbob,cat,1,2020-01-01\ncy,cat,1,\ndi,cat,-1,2021-01-01")
+		"ann,cat,1,2020-01-01\nbob,cat,1,2020-01-01\ncy,cat,1,\ncy,cat,-1,2020-01-01\ndi,cat,-1,2021-01-01")
 	return []storage.Reaction{db.reactionOf("ann"), db.reactionOf("bob"), db.reactionOf("cy"), db.reactionOf("di")}
 }
 

@@ -51,7 +51,7 @@ func (r *Runner) RunProbes(ctx context.Context) {
 		}
 
 		err := r.probe(ctx)
-		if err == nil {
+		if err == nil || sqldb.IsInvalidRow(err) { // an operator's constraint may refuse the probe's ids
 			r.failing.Store(nil)
 		} else if sqldb.IsRejection(err) {
 			// The swap fails if a client's write has committed during the probe.

@@ -110,9 +110,9 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 			c.printPlan(std.Err, plan)
 		})
 	} else {
-		if column := importer.Format.UnusedDates(file); column != "" {
+		for _, warning := range importer.Format.DateWarnings(file) {
 			bar.Clear()
-			fmt.Fprintf(std.Err, "warning: column %q seems to hold dates, but is unused: add --columns created_at=%[1]q\n", column)
+			fmt.Fprintln(std.Err, "warning:", warning)
 		}
 		summary, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
 	}
