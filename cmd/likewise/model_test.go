@@ -180,6 +180,11 @@ func (m *model) replay(clicks []click, statesBefore map[string]string) map[pair]
 	overwritten := map[pair]reactions{}
 
 	for _, c := range clicks {
+		if connect.CodeOf(c.err) == connect.CodeResourceExhausted && slices.Contains(m.erased, c.user) {
+			require.Equal(m.t, m.lastClick(c.pair), c.desired, "a pending erasure refuses only a repeated reaction")
+			continue
+		}
+
 		active := []bool{statesBefore[c.video] == "", m.states[c.video] == ""}
 		require.Contains(m.t, active, c.err == nil, "the click on %v: %v", c.pair, c.err)
 
