@@ -77,7 +77,7 @@ func importDuring(s *runner.ScenarioContext, name string, fault runner.Fault) {
 	file := filepath.Join(s.T.TempDir(), "likes.csv")
 	require.NoError(s.T, os.WriteFile(file, lines, 0o600))
 	defer s.Inject(fault).Heal()
-	s.Command(s.T, "import", file, "--database-url", s.Config.DatabaseURL)
+	s.Command(s.T, "import", "--again", file, "--database-url", s.Config.DatabaseURL) // the import may outlast the short lifetime of tombstones
 }
 
 // requireExactCopy checks that the reader has stored each change of the snapshot once.
