@@ -46,6 +46,6 @@ func InForce(name string) bool {
 	return !slices.Contains(strings.Split(os.Getenv("LIKEWISE_UNGUARDED"), ","), name)
 }
 
-// Heartbeat, if true, measures a standby's freshness by the timestamp in the replicated heartbeat row. If false, it
+// Heartbeat makes a node measure a standby's freshness by the replicated heartbeat row. If false, the node
 // uses the time of the standby's last replayed transaction, which is unsafe. Set it before opening a store.
 var Heartbeat = InForce("heartbeat")
