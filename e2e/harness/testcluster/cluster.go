@@ -99,7 +99,8 @@ func Shared(t testing.TB, cfg cluster.Config) *Cluster {
 
 func start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
-	transport := &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}
+	// The transport keeps spare connections that never had a request, and a node closes these after 5 s.
+	transport := &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true, IdleConnTimeout: 3 * time.Second}
 	c := &Cluster{Config: withDefaults(t, cfg), HTTP: &http.Client{Timeout: wait.Timeout, Transport: transport}}
 
 	var err error
