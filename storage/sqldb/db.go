@@ -346,6 +346,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
+	cfg.PrepareConn = neverTimedOut
 	cfg.PingTimeout = o.timeouts.Ping
 	cfg.MaxConnLifetime = connLifetime
 	cfg.MaxConnLifetimeJitter = connLifetime / 5

@@ -103,12 +103,29 @@ func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort s
 // releaseLogin frees conn's place in the semaphore that limits concurrent logins. It takes conn as an
 // argument because the last dialed connection may be another one: pgx also dials to send cancel requests.
 func releaseLogin(conn net.Conn) {
-	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn()
-	}
-	if wrapped, ok := conn.(*netConn); ok {
+	if wrapped, ok := belowTLS(conn).(*netConn); ok {
 		wrapped.release()
 	}
+}
+
+// neverTimedOut reports whether a pool may reuse conn. pgx can keep a connection open after a cancelled call has
+// interrupted a read. But a netConn expires soon after such a timeout, and would fail another caller's statement.
+func neverTimedOut(_ context.Context, conn *pgx.Conn) (bool, error) {
+	wrapped, ok := belowTLS(conn.PgConn().Conn()).(*netConn)
+	if !ok {
+		return true, nil
+	}
+
+	wrapped.mu.Lock()
+	defer wrapped.mu.Unlock()
+	return wrapped.finalDeadline.IsZero(), nil
+}
+
+func belowTLS(conn net.Conn) net.Conn {
+	if secured, ok := conn.(*tls.Conn); ok {
+		return secured.NetConn()
+	}
+	return conn
 }
 
 // nameOf replaces the IP address in addr with the hostname that resolved to it.

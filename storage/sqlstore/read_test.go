@@ -203,3 +203,22 @@ func TestFollowerReadUsesPrimaryWithoutStandby(t *testing.T) {
 	require.Equal(t, storage.Primary, got.Source)
 	require.False(t, s.DB.Clock().Now().Before(got.AsOf), "the store's clock follows the primary")
 }
+
+func TestPoolReplacesConnectionThatSurvivedTimeout(t *testing.T) {
+	t.Parallel()
+	pool := storagetest.Store(t).DB.Reads
+	first, err := pool.Acquire(t.Context())
+	require.NoError(t, err)
+	timedOut := first.Conn().PgConn()
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_ = timedOut.WaitForNotification(ctx) // times out
+	assert.False(t, timedOut.IsClosed())
+	first.Release()
+
+	second, err := pool.Acquire(t.Context())
+	require.NoError(t, err)
+	defer second.Release()
+	require.NotEqual(t, timedOut.PID(), second.Conn().PgConn().PID())
+}
