@@ -57,7 +57,10 @@ func TestRecordPollLogsRefusedLoginInsteadOfTheJob(t *testing.T) {
 
 		core, lines := observer.New(zap.WarnLevel)
 		db := DB{polls: failurelog.New(zap.New(core), "", "")}
+		require.NoError(t, db.RecordPoll(nil))
 		require.ErrorAs(t, db.RecordPoll(err), new(failurelog.ReportedError))
 		require.Equal(t, want, lines.Len(), err)
+		require.Equal(t, SQLState(cause) != "53300", IsRejection(err), err)
+		require.False(t, IsInvalidRow(err), err)
 	}
 }
