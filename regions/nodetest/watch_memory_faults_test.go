@@ -181,7 +181,8 @@ func paddings(t *testing.T) map[string]func(*watchRequest, int) {
 			if r.body != "" {
 				r.target += "?"
 			}
-			r.target = strings.ReplaceAll(r.target, "=v", "=%76") + strings.Repeat("&", min(size, 9000)) // decoding copies each id
+			// A query has at most 256 parameters, including the empty ones.
+			r.target = strings.ReplaceAll(r.target, "=v", "=%76") + strings.Repeat("&", min(size, 150)) // decoding copies each id
 		},
 		"long token": func(r *watchRequest, size int) {
 			token := mintClaims(t, auth.Claims{Subject: "ann", Scopes: []string{strings.Repeat("a", size)}})
