@@ -31,7 +31,7 @@ const (
 
 // beginCommit marks the write as part of a COMMIT whose reply is expected at the time replyBy. It returns false if
 // the write's caller has given up, or will time out before replyBy. The transaction must then omit the write,
-// because the caller is told that nothing was changed.
+// because the caller gets the error "nothing was changed".
 func (r *request) beginCommit(replyBy time.Time) bool {
 	included := false
 	if replyBy.Before(r.deadline) {
