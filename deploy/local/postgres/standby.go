@@ -129,7 +129,8 @@ func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
 	}
 
 	// primary_conninfo contains the password, so it goes into a file and not on the command line.
-	conninfo := fmt.Sprintf("host=%s port=%d user=%s password=%s application_name=%s sslmode=disable connect_timeout=5",
+	// The WAL receiver ignores connect_timeout. Without tcp_user_timeout, TCP's backoff would delay the reconnect after a partition.
+	conninfo := fmt.Sprintf("host=%s port=%d user=%s password=%s application_name=%s sslmode=disable tcp_user_timeout=3000",
 		primary.options.Host, primary.options.Port, superuser, quoteValue(data.password), quoteValue(sb.name))
 	err = errors.Join(
 		data.appendFile("postgresql.auto.conf", "primary_conninfo = "+quoteValue(conninfo)+"\n"),
