@@ -150,6 +150,9 @@ func (s *Server) apiConfig() api.Config {
 // PublicAddr returns the host:port of the users' listener.
 func (s *Server) PublicAddr() string { return s.publicListener.Addr().String() }
 
+// CachedVideos returns about how many videos the count cache holds.
+func (s *Server) CachedVideos() int { return s.counts.Len() }
+
 // PeerAddr returns the host:port of the listener for other nodes, or "" if this node runs alone.
 func (s *Server) PeerAddr() string {
 	if s.peerListener == nil {

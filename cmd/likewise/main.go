@@ -6,10 +6,8 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"runtime"
 	"runtime/debug"
 	"syscall"
-	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -77,7 +75,7 @@ func main() {
 	signal.Ignore(syscall.SIGPIPE)
 
 	if os.Getenv("GOGC") == "" {
-		go tuneGC()
+		debug.SetGCPercent(300) // saves CPU; a node lowers the value as its memory grows
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) //nolint:forbidigo // the root
@@ -87,18 +85,4 @@ func main() {
 	code := run(ctx, os.Args[1:], cli.Streams{Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)
-}
-
-// tuneGC sets GOGC to 300, because a call makes much garbage, and Go's default would collect many times a second.
-// Open connections and streams hold much memory, and each has a goroutine or two. So GOGC falls as the goroutines
-// exceed 700, down to 50. At GOGC=300, garbage could take three times as much memory as the connections.
-func tuneGC() {
-	current := 0
-	for range time.Tick(250 * time.Millisecond) {
-		percent := min(max(300*700/runtime.NumGoroutine(), 50), 300)
-		if percent != current { // SetGCPercent pauses all goroutines
-			debug.SetGCPercent(percent)
-			current = percent
-		}
-	}
 }

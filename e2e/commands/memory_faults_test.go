@@ -81,6 +81,7 @@ func attacks() map[string]string {
 	}
 	fields = fields[:2*1800]
 	filler := strings.Repeat("a", 15_000)
+	trailers := "Transfer-Encoding: chunked\r\n\r\n0\r\n" + strings.Join(lines[:700], "") + "\r\n"
 	cookies := slices.Repeat([]string{"cookie", filler[:3500]}, 17) // HPACK sends each repetition as one byte
 
 	return map[string]string{
@@ -89,6 +90,8 @@ func attacks() map[string]string {
 		"HTTP1 slow body":         "PUT " + write + host + "Cookie: " + filler + filler + "\r\nContent-Length: 16000\r\n\r\n" + filler,
 		"HTTP1 stream":            "GET " + watch + host + "Cookie: " + filler + "\r\n\r\n",
 		"HTTP1 false preface":     strings.Repeat("PRI * HTTP/2.0\r\nHost: localhost\r\nA: "+filler+filler+"\r\n\r\n", 2),
+		"HTTP1 trailers":          strings.Repeat("GET /openapi.json"+host+trailers, 100),
+		"HTTP2 protocol error":    http2Attack(0, 0, "", "") + "\x00\x10\x00\x00\x00\x00\x00\x00\x00" + filler[:4096],
 		"HTTP2 large stream":      http2Attack(1, complete, "GET", watch, "expect", "100-continue,"+strings.Repeat("~", 60_000)),
 		"HTTP1 unread replies":    strings.Repeat("GET /openapi.json"+host+"\r\n", 200),
 		"HTTP2 many fields":       http2Attack(200, endHeaders|noWindow, "PUT", write, fields...),

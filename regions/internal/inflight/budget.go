@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// These limits count live memory. Garbage can make the resident memory four times as large.
+	// These limits count live memory. Garbage adds to the resident memory.
 	nodeBytes    = 64 << 20
 	proxiesBytes = 48 << 20 // the share of all trusted proxies together
 	networkBytes = 12 << 20 // the share of any other network

@@ -341,7 +341,18 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) < writeBufferBytes { // net/http flushes a partly filled buffer only when its queue is empty
 		c.set(&c.queued, 0)
 	}
+	if endsWithConnectionError(p) {
+		c.chargeLinger()
+	}
 	return n, err
+}
+
+// chargeLinger charges for the whole connection until it closes. After an error, net/http waits for up to a second
+// before it closes a connection, even if the client has left. Otherwise such connections would pile up.
+func (c *conn) chargeLinger() {
+	c.budget.mu.Lock()
+	defer c.budget.mu.Unlock()
+	c.keepLocked(freeKeptBytes + connBytes)
 }
 
 func (c *conn) Close() error {
@@ -373,6 +384,8 @@ func (c *conn) closeIdle() {
 
 // CloseWrite lets the server end a connection without the loss of the last response.
 func (c *conn) CloseWrite() error {
+	c.chargeLinger()
+
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

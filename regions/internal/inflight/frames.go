@@ -1,6 +1,7 @@
 package inflight
 
 import (
+	"bytes"
 	"encoding/binary"
 	"strings"
 
@@ -10,10 +11,11 @@ import (
 // The wire format of HTTP/2 (RFC 9113).
 const (
 	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	// goAwayHeader precedes the last stream's id and an error code, each of four bytes.
+	goAwayHeader = "\x00\x00\x08\x07\x00\x00\x00\x00\x00"
 
 	dataFrame         = 0
 	headersFrame      = 1
-	goAway            = 7
 	continuationFrame = 9
 
 	paddedFlag   = 0x08 // the payload begins with the length of the padding at its end
@@ -110,6 +112,11 @@ func (s *frameScanner) startFrame() {
 
 // goAwayFrame announces the end of a connection, without an error. The server has started no stream after lastStream.
 func goAwayFrame(lastStream uint32) []byte {
-	header := []byte{0, 0, 8, goAway, 0, 0, 0, 0, 0}
-	return append(binary.BigEndian.AppendUint32(header, lastStream), 0, 0, 0, 0)
+	return append(binary.BigEndian.AppendUint32([]byte(goAwayHeader), lastStream), 0, 0, 0, 0)
+}
+
+// endsWithConnectionError reports whether the server's output ends with a GOAWAY frame that has an error code.
+func endsWithConnectionError(output []byte) bool {
+	payload := max(len(output)-8, 0)
+	return bytes.HasSuffix(output[:payload], []byte(goAwayHeader)) && output[len(output)-1] != 0
 }

@@ -23,6 +23,7 @@ const (
 	freeTextBytes = 2 << 10  // requestBytes includes a URL and headers of this size
 	textFactor    = 12       // for each further byte of text; a parser may split the text into a list of tiny items
 	gzipBytes     = 96 << 10 // the decompressor, and the largest message
+	trailerBytes  = 96 << 10 // the undeclared trailers that can follow a chunked HTTP/1.1 body
 	videoBytes    = 1 << 10  // the counts of one video in a reply
 	pageFactor    = 8        // for each protobuf byte of a list's page; JSON can escape one byte as six
 )
@@ -154,6 +155,9 @@ func estimate(r *http.Request) int {
 // start replaces the connection's charge for the header of r by a charge for the whole request.
 func (c *conn) start(r *http.Request) *request {
 	size := estimate(r)
+	if len(r.TransferEncoding) > 0 && !c.trusted {
+		size += trailerBytes
+	}
 
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"os"
 	"sync"
 	"time"
 
@@ -33,6 +34,10 @@ func (n *node) run(ctx context.Context, onServing func()) error {
 	context.AfterFunc(serveCtx, func() { time.AfterFunc(n.cfg.Server.DrainTimeout, abortDrain) })
 
 	jobs := n.newJobs()
+	if os.Getenv("GOGC") == "" {
+		jobs = append(jobs, n.limitGarbage)
+	}
+
 	group.Go(func() error {
 		defer stopStore()
 
