@@ -20,6 +20,7 @@ import (
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/graceful"
+	"likewise/regions/internal/inflight"
 	"likewise/regions/internal/peer"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
@@ -34,6 +35,7 @@ type Server struct {
 	auth      *auth.Authenticator
 	limiter   *limits.Limiter
 	counts    *countcache.Cache
+	budget    *inflight.Budget
 	router    *peer.Router
 	reactions *api.ReactionService
 
@@ -86,6 +88,7 @@ func (s *Server) buildComponents() (err error) {
 		return err
 	}
 
+	s.budget = inflight.New(s.cfg.TrustedProxies, s.deps.Registerer)
 	if s.counts, err = countcache.New(s.cfg.Counts, s.deps.Store, s.deps.Clock, s.deps.Registerer); err != nil {
 		return err
 	}
@@ -150,8 +153,8 @@ func (s *Server) apiConfig() api.Config {
 // PublicAddr returns the host:port of the users' listener.
 func (s *Server) PublicAddr() string { return s.publicListener.Addr().String() }
 
-// CachedVideos returns about how many videos the count cache holds.
-func (s *Server) CachedVideos() int { return s.counts.Len() }
+// UnderPressure reports whether clients have recently reached a limit on connections or on the memory of requests.
+func (s *Server) UnderPressure() bool { return s.budget.UnderPressure() }
 
 // PeerAddr returns the host:port of the listener for other nodes, or "" if this node runs alone.
 func (s *Server) PeerAddr() string {

@@ -91,7 +91,7 @@ func attacks() map[string]string {
 		"HTTP1 stream":            "GET " + watch + host + "Cookie: " + filler + "\r\n\r\n",
 		"HTTP1 false preface":     strings.Repeat("PRI * HTTP/2.0\r\nHost: localhost\r\nA: "+filler+filler+"\r\n\r\n", 2),
 		"HTTP1 trailers":          strings.Repeat("GET /openapi.json"+host+trailers, 100),
-		"HTTP2 protocol error":    http2Attack(0, 0, "", "") + "\x00\x10\x00\x00\x00\x00\x00\x00\x00" + filler[:4096],
+		"HTTP2 protocol error":    http2Attack(1, complete, "GET", "/healthz", fields[:2*115]...) + strings.Repeat("\x00", 9),
 		"HTTP2 large stream":      http2Attack(1, complete, "GET", watch, "expect", "100-continue,"+strings.Repeat("~", 60_000)),
 		"HTTP1 unread replies":    strings.Repeat("GET /openapi.json"+host+"\r\n", 200),
 		"HTTP2 many fields":       http2Attack(200, endHeaders|noWindow, "PUT", write, fields...),

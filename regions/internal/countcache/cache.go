@@ -108,9 +108,6 @@ func (c *Cache) Close() {
 	c.queries.Wait()
 }
 
-// Len returns about how many videos are cached.
-func (c *Cache) Len() int { return c.entries.EstimatedSize() }
-
 // Get returns a video's counts, at least as fresh as f demands. It fails with a *storage.VideoDeletedError if the
 // video is deleted, and with a *StaleError if no counts are fresh enough. If ctx ends, the error may wrap
 // context.Cause(ctx) instead.

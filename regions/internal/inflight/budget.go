@@ -18,6 +18,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -51,6 +52,12 @@ const (
 	maxPause = 500 * time.Millisecond
 	// maxConns limits the connections of a network that is known not to be a proxy. The limit admits a large school.
 	maxConns = 1000
+	// maxLingering is the number of a network's ending HTTP/2 connections from which the server closes new HTTP/2 connections.
+	// After a GOAWAY frame, net/http can keep a connection in memory for a second, even if the socket is closed.
+	maxLingering = 100
+
+	// pressureTime is how long UnderPressure remembers a pause or a dropped connection.
+	pressureTime = 10 * time.Second
 )
 
 // Budget accounts for the connections of one server. It is safe for concurrent use.
@@ -58,6 +65,7 @@ type Budget struct {
 	proxies     limits.Proxies
 	dropped     prometheus.Counter
 	extraFrames *rate.Limiter
+	pressureAt  atomic.Pointer[time.Time] // the last pause or dropped connection
 
 	mu       sync.Mutex
 	held     int                       // guarded by mu; bytes
@@ -69,8 +77,9 @@ type Budget struct {
 // network is the account of one client network. Budget.mu guards its fields.
 type network struct {
 	prefix      netip.Prefix
-	share, held int // bytes
-	conns       int
+	share, held int         // bytes
+	conns       int         // that net/http has not released
+	lingering   int         // see maxLingering
 	pause       *time.Timer // not nil while held exceeds share
 	resumed     *sync.Cond  // signals the end of a pause
 }
@@ -86,6 +95,17 @@ func New(proxies limits.Proxies, registerer prometheus.Registerer) *Budget {
 			Help: "Connections closed because of too many connections or unfinished requests. A rise means an attack or overload.",
 		}),
 	}
+}
+
+// UnderPressure reports whether the Budget has recently paused a network or dropped a connection.
+func (b *Budget) UnderPressure() bool {
+	at := b.pressureAt.Load()
+	return at != nil && time.Since(*at) < pressureTime
+}
+
+func (b *Budget) recordDrop() {
+	b.dropped.Inc()
+	b.pressureAt.Store(new(time.Now()))
 }
 
 // admit adds a new connection to its network. It returns false if the network has too many connections.
@@ -111,7 +131,7 @@ func (b *Budget) admit(c *conn) bool {
 	// The server does not read a paused network's new connections, so those that the client has closed would pile up.
 	limited := b.proxies != nil || c.network.pause != nil
 	if limited && !c.trusted && c.network.conns >= maxConns {
-		b.dropped.Inc()
+		b.recordDrop()
 		return false
 	}
 	c.network.conns++
@@ -137,6 +157,7 @@ func (b *Budget) chargeLocked(c *conn, bytes int) {
 	switch n := c.network; {
 	case n.held > n.share && n.pause == nil:
 		n.pause = time.AfterFunc(maxPause, func() { b.shrink(n) })
+		b.pressureAt.Store(new(time.Now()))
 	case n.held <= n.share && n.pause != nil:
 		n.pause.Stop()
 		n.pause = nil
@@ -178,7 +199,7 @@ func (b *Budget) shrink(n *network) {
 }
 
 func (b *Budget) evictLocked(c *conn) {
-	b.dropped.Inc()
+	b.recordDrop()
 	c.evicted = c.held
 	b.closing += c.evicted
 	b.removeLocked(c)
@@ -194,6 +215,17 @@ func (b *Budget) removeLocked(c *conn) {
 	}
 	b.chargeLocked(c, -c.held)
 	c.closed = true
+	c.lingerLocked()
+}
+
+// releaseLocked removes c from its network, after net/http has released c.
+func (b *Budget) releaseLocked(c *conn) {
+	b.removeLocked(c)
+
+	c.canLinger = false
+	if c.lingers {
+		c.network.lingering--
+	}
 
 	c.network.conns--
 	if c.network.conns == 0 {

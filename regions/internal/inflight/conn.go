@@ -96,7 +96,7 @@ func (m tlsMeter) Read(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	if c.encrypted > maxRecordBytes+2*freeBufferBytes {
-		c.budget.dropped.Inc()
+		c.budget.recordDrop()
 		return 0, net.ErrClosed
 	}
 	return n, err
@@ -138,6 +138,8 @@ type conn struct {
 	closed  bool
 
 	lastStream uint32 // the highest HTTP/2 stream id that Read has passed on
+	canLinger  bool   // the connection is HTTP/2, and net/http has not released it
+	lingers    bool   // the connection counts in network.lingering
 }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -188,6 +190,9 @@ func (c *conn) Read(p []byte) (int, error) {
 		acceptable = c.fields <= maxFields || c.trusted
 	}
 
+	if c.frames != nil && c.lastStream == 0 && c.network.lingering >= maxLingering && !c.trusted {
+		acceptable = false
+	}
 	if !acceptable && !c.closed {
 		c.budget.evictLocked(c)
 	}
@@ -197,6 +202,7 @@ func (c *conn) Read(p []byte) (int, error) {
 
 	if c.frames != nil {
 		c.lastStream = c.frames.lastStream
+		c.canLinger = true
 	}
 	return n, err
 }
@@ -341,18 +347,20 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) < writeBufferBytes { // net/http flushes a partly filled buffer only when its queue is empty
 		c.set(&c.queued, 0)
 	}
-	if endsWithConnectionError(p) {
-		c.chargeLinger()
+	if endsWithGoAway(p) {
+		c.budget.mu.Lock()
+		c.lingerLocked()
+		c.budget.mu.Unlock()
 	}
 	return n, err
 }
 
-// chargeLinger charges for the whole connection until it closes. After an error, net/http waits for up to a second
-// before it closes a connection, even if the client has left. Otherwise such connections would pile up.
-func (c *conn) chargeLinger() {
-	c.budget.mu.Lock()
-	defer c.budget.mu.Unlock()
-	c.keepLocked(freeKeptBytes + connBytes)
+// lingerLocked counts an ending HTTP/2 connection towards maxLingering, until net/http releases the connection.
+func (c *conn) lingerLocked() {
+	if c.canLinger && !c.lingers {
+		c.lingers = true
+		c.network.lingering++
+	}
 }
 
 func (c *conn) Close() error {
@@ -384,8 +392,6 @@ func (c *conn) closeIdle() {
 
 // CloseWrite lets the server end a connection without the loss of the last response.
 func (c *conn) CloseWrite() error {
-	c.chargeLinger()
-
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

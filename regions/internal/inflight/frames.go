@@ -115,8 +115,7 @@ func goAwayFrame(lastStream uint32) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte(goAwayHeader), lastStream), 0, 0, 0, 0)
 }
 
-// endsWithConnectionError reports whether the server's output ends with a GOAWAY frame that has an error code.
-func endsWithConnectionError(output []byte) bool {
-	payload := max(len(output)-8, 0)
-	return bytes.HasSuffix(output[:payload], []byte(goAwayHeader)) && output[len(output)-1] != 0
+// endsWithGoAway reports whether the server's output ends with a GOAWAY frame.
+func endsWithGoAway(output []byte) bool {
+	return bytes.HasSuffix(output[:max(len(output)-8, 0)], []byte(goAwayHeader))
 }

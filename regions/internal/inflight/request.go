@@ -219,6 +219,9 @@ func (c *conn) setState(state http.ConnState, idleTimeout time.Duration) {
 	if c.idle != nil {
 		c.idle.Stop()
 	}
+	if state == http.StateClosed {
+		c.budget.releaseLocked(c)
+	}
 	if state != http.StateIdle || c.closed {
 		return
 	}

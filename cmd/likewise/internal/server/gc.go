@@ -7,11 +7,13 @@ import (
 	"runtime/metrics"
 )
 
-// The garbage that a node allows between two collections.
 const (
-	baseGarbageBytes = 32 << 20
-	// videoGarbageBytes is added for each cached video, because each collection must scan the whole cache.
-	videoGarbageBytes = 2 << 10
+	// A node allows this much garbage between two collections, within a GOGC of 50 to 300.
+	usualGarbageBytes = 128 << 20
+	// reducedGarbageBytes applies during an attack, and while the node has more than manyGoroutines.
+	reducedGarbageBytes = 16 << 20
+	// manyGoroutines means many open connections or streams, each of which has a goroutine or two.
+	manyGoroutines = 2000
 )
 
 // limitGarbage sets GOGC after each collection from the measured live memory, until ctx ends. A call makes much garbage,
@@ -29,7 +31,10 @@ func (n *node) limitGarbage(ctx context.Context) {
 			live += float64(sample.Value.Uint64())
 		}
 
-		garbage := float64(baseGarbageBytes + videoGarbageBytes*n.server.CachedVideos())
+		garbage := float64(usualGarbageBytes)
+		if n.server.UnderPressure() || runtime.NumGoroutine() > manyGoroutines {
+			garbage = reducedGarbageBytes
+		}
 		debug.SetGCPercent(int(min(max(100*garbage/live, 50), 300)))
 
 		select {
