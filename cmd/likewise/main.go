@@ -75,7 +75,7 @@ func main() {
 	signal.Ignore(syscall.SIGPIPE)
 
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(300) // saves CPU; a node lowers the value as its memory grows
+		debug.SetGCPercent(300) // saves CPU; a node lowers the value while clients hold much memory
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) //nolint:forbidigo // the root
