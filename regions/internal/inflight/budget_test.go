@@ -2,6 +2,7 @@ package inflight
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -72,4 +73,28 @@ func TestLongWriteQueueStaysCharged(t *testing.T) {
 	c.set(&c.queued, 0)
 
 	require.Positive(t, c.held)
+}
+
+func TestLingeringConnectionsAreLimited(t *testing.T) {
+	t.Parallel()
+	budget := New(nil, nil)
+
+	for lingering := range maxLingering + 1 {
+		client, server := net.Pipe()
+		t.Cleanup(func() { client.Close() })
+		go func() {
+			_, _ = io.WriteString(client, preface+"\x00")
+			_, _ = io.Copy(io.Discard, client)
+		}()
+
+		c := &conn{Conn: server, socket: server, budget: budget}
+		require.True(t, budget.admit(c))
+		_, err := c.Read(make([]byte, 100))
+		require.Equal(t, lingering == maxLingering, err != nil)
+
+		for part := range slices.Chunk(goAwayFrame(0), 5) {
+			_, _ = c.Write(part)
+		}
+	}
+	require.True(t, budget.UnderPressure())
 }

@@ -110,8 +110,9 @@ type conn struct {
 	network  *network
 	trusted  bool // the client is a trusted proxy
 
-	writing   atomic.Bool // a Write is in progress
-	hasStream atomic.Bool // a stream is exempt from the charge, see Exempt
+	writing   atomic.Bool                  // a Write is in progress
+	hasStream atomic.Bool                  // a stream is exempt from the charge, see Exempt
+	output    atomic.Pointer[frameScanner] // follows the server's frames; nil unless the connection is HTTP/2
 
 	// Only Read uses these fields.
 	encrypted int           // bytes that TLS has read since the last plaintext
@@ -165,6 +166,10 @@ func (c *conn) Read(p []byte) (int, error) {
 
 	skipped := min(n, len(preface)-len(c.opening))
 	c.opening = append(c.opening, p[:skipped]...)
+	if skipped > 0 && string(c.opening) == preface {
+		c.output.Store(&frameScanner{onFrame: c.noticeGoAway})
+	}
+
 	input := p[skipped:n]
 	if len(input) == 0 {
 		return n, err
@@ -340,6 +345,10 @@ func (c *conn) set(charge *int, size int) {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
+	if output := c.output.Load(); output != nil {
+		output.scan(p)
+	}
+
 	c.writing.Store(true)
 	n, err := c.Conn.Write(p)
 	c.writing.Store(false)
@@ -347,12 +356,16 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) < writeBufferBytes { // net/http flushes a partly filled buffer only when its queue is empty
 		c.set(&c.queued, 0)
 	}
-	if endsWithGoAway(p) {
-		c.budget.mu.Lock()
-		c.lingerLocked()
-		c.budget.mu.Unlock()
-	}
 	return n, err
+}
+
+// noticeGoAway runs for each HTTP/2 frame that the server sends.
+func (c *conn) noticeGoAway(kind byte, _ int) {
+	if kind == goAway {
+		c.budget.mu.Lock()
+		defer c.budget.mu.Unlock()
+		c.lingerLocked()
+	}
 }
 
 // lingerLocked counts an ending HTTP/2 connection towards maxLingering, until net/http releases the connection.

@@ -1,7 +1,6 @@
 package inflight
 
 import (
-	"bytes"
 	"encoding/binary"
 	"strings"
 
@@ -16,6 +15,7 @@ const (
 
 	dataFrame         = 0
 	headersFrame      = 1
+	goAway            = 7
 	continuationFrame = 9
 
 	paddedFlag   = 0x08 // the payload begins with the length of the padding at its end
@@ -24,7 +24,7 @@ const (
 	headerTableBytes = 4096
 )
 
-// frameScanner follows the HTTP/2 frames that a client sends, and counts the header fields of each request.
+// frameScanner follows the HTTP/2 frames of one direction, and counts the header fields of each request.
 // net/http has no limit on the number of fields, and spends hundreds of bytes on a field of one compressed byte.
 type frameScanner struct {
 	onFrame func(kind byte, size int) // runs before the payload of each frame
@@ -113,9 +113,4 @@ func (s *frameScanner) startFrame() {
 // goAwayFrame announces the end of a connection, without an error. The server has started no stream after lastStream.
 func goAwayFrame(lastStream uint32) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte(goAwayHeader), lastStream), 0, 0, 0, 0)
-}
-
-// endsWithGoAway reports whether the server's output ends with a GOAWAY frame.
-func endsWithGoAway(output []byte) bool {
-	return bytes.HasSuffix(output[:max(len(output)-8, 0)], []byte(goAwayHeader))
 }
