@@ -242,6 +242,11 @@ paths:
                   name: ownReaction
                   schema:
                     type: boolean
+                - description: If true, the caller's reactions may be as old as counts are by default. See GetCountsRequest.allow_stale_own_reaction.
+                  in: query
+                  name: allowStaleOwnReaction
+                  schema:
+                    type: boolean
                 - $ref: '#/components/parameters/IfNoneMatch'
                 - $ref: '#/components/parameters/Timeout'
             responses:
@@ -593,6 +598,14 @@ paths:
                 - description: If true, the response also has the caller's reaction, and the counts include that reaction unless the response sets counts_may_lack_own_reaction. The call then needs a user's token, and HTTP caches do not store the response.
                   in: query
                   name: ownReaction
+                  schema:
+                    type: boolean
+                - description: |-
+                    If true, the caller's reaction may be as old as counts are by default, so that the node can read it in its own region. The reaction includes every write that was acknowledged before the counts' as_of. Send the consistency_token of the caller's latest write: the reaction and the counts then include that write. The token says nothing about other users' writes.
+
+                    This field has an effect only with own_reaction and without max_staleness.
+                  in: query
+                  name: allowStaleOwnReaction
                   schema:
                     type: boolean
                 - $ref: '#/components/parameters/IfNoneMatch'
@@ -1001,6 +1014,9 @@ components:
             additionalProperties: false
             description: BatchGetCountsRequest names videos, and optionally how fresh their counts must be.
             properties:
+                allowStaleOwnReaction:
+                    description: If true, the caller's reactions may be as old as counts are by default. See GetCountsRequest.allow_stale_own_reaction.
+                    type: boolean
                 consistencyToken:
                     description: If set, the counts include the write that returned this token. See GetCountsRequest.consistency_token.
                     maxLength: 64
@@ -1298,7 +1314,7 @@ components:
                 counts:
                     $ref: '#/components/schemas/Counts'
                 countsMayLackOwnReaction:
-                    description: True if the counts may lack own_reaction, and may include an earlier reaction of the caller instead; otherwise absent. That happens while asynchronous counting is far behind. A request with max_staleness or consistency_token then fails with UNAVAILABLE.
+                    description: True if the counts may lack own_reaction, and may include an earlier reaction of the caller instead; otherwise absent. That happens while asynchronous counting is far behind. A request with max_staleness then fails with UNAVAILABLE. So does a request with consistency_token, unless it sets allow_stale_own_reaction.
                     type: boolean
                 ownReaction:
                     allOf:

@@ -74,5 +74,5 @@ var sampleBodies = map[string]string{
 	"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k","expectedVersion":"0"}`,
 	"SetVideoState":     `{"state":"DISABLED"}`,
 	"BatchGetReactions": `{"videoIds":["cat","dog"]}`,
-	"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false}`,
+	"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false,"allowStaleOwnReaction":false}`,
 }

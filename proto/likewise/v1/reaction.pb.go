@@ -1238,9 +1238,16 @@ type GetCountsRequest struct {
 	// If true, the response also has the caller's reaction, and the counts include that reaction
 	// unless the response sets counts_may_lack_own_reaction. The call then needs a user's token, and
 	// HTTP caches do not store the response.
-	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OwnReaction bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	// If true, the caller's reaction may be as old as counts are by default, so that the node can read
+	// it in its own region. The reaction includes every write that was acknowledged before the counts'
+	// as_of. Send the consistency_token of the caller's latest write: the reaction and the counts then
+	// include that write. The token says nothing about other users' writes.
+	//
+	// This field has an effect only with own_reaction and without max_staleness.
+	AllowStaleOwnReaction bool `protobuf:"varint,5,opt,name=allow_stale_own_reaction,json=allowStaleOwnReaction,proto3" json:"allow_stale_own_reaction,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *GetCountsRequest) Reset() {
@@ -1301,6 +1308,13 @@ func (x *GetCountsRequest) GetOwnReaction() bool {
 	return false
 }
 
+func (x *GetCountsRequest) GetAllowStaleOwnReaction() bool {
+	if x != nil {
+		return x.AllowStaleOwnReaction
+	}
+	return false
+}
+
 // GetCountsResponse holds the counts of one video.
 type GetCountsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1309,7 +1323,8 @@ type GetCountsResponse struct {
 	OwnReaction *ReactionState `protobuf:"bytes,2,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	// True if the counts may lack own_reaction, and may include an earlier reaction of the caller
 	// instead; otherwise absent. That happens while asynchronous counting is far behind. A request
-	// with max_staleness or consistency_token then fails with UNAVAILABLE.
+	// with max_staleness then fails with UNAVAILABLE. So does a request with consistency_token, unless
+	// it sets allow_stale_own_reaction.
 	CountsMayLackOwnReaction *bool `protobuf:"varint,3,opt,name=counts_may_lack_own_reaction,json=countsMayLackOwnReaction,proto3,oneof" json:"counts_may_lack_own_reaction,omitempty"`
 	unknownFields            protoimpl.UnknownFields
 	sizeCache                protoimpl.SizeCache
@@ -1378,9 +1393,12 @@ type BatchGetCountsRequest struct {
 	// GetCountsRequest.consistency_token.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
 	// If true, each outcome also has the caller's reaction. See GetCountsRequest.own_reaction.
-	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OwnReaction bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	// If true, the caller's reactions may be as old as counts are by default. See
+	// GetCountsRequest.allow_stale_own_reaction.
+	AllowStaleOwnReaction bool `protobuf:"varint,5,opt,name=allow_stale_own_reaction,json=allowStaleOwnReaction,proto3" json:"allow_stale_own_reaction,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *BatchGetCountsRequest) Reset() {
@@ -1437,6 +1455,13 @@ func (x *BatchGetCountsRequest) GetConsistencyToken() string {
 func (x *BatchGetCountsRequest) GetOwnReaction() bool {
 	if x != nil {
 		return x.OwnReaction
+	}
+	return false
+}
+
+func (x *BatchGetCountsRequest) GetAllowStaleOwnReaction() bool {
+	if x != nil {
+		return x.AllowStaleOwnReaction
 	}
 	return false
 }
@@ -2611,25 +2636,27 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
-	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xf3\x02\n" +
+	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xac\x03\n" +
 	"\x10GetCountsRequest\x12\xbb\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
 	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
-	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\xe5\x01\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\x127\n" +
+	"\x18allow_stale_own_reaction\x18\x05 \x01(\bR\x15allowStaleOwnReaction\"\xe5\x01\n" +
 	"\x11GetCountsResponse\x12+\n" +
 	"\x06counts\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x12=\n" +
 	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\x12C\n" +
 	"\x1ccounts_may_lack_own_reaction\x18\x03 \x01(\bH\x00R\x18countsMayLackOwnReaction\x88\x01\x01B\x1f\n" +
-	"\x1d_counts_may_lack_own_reaction\"\xcf\x03\n" +
+	"\x1d_counts_may_lack_own_reaction\"\x88\x04\n" +
 	"\x15BatchGetCountsRequest\x12\x92\x02\n" +
 	"\tvideo_ids\x18\x01 \x03(\tB\xf4\x01\xbaH\xf0\x01\xba\x01K\n" +
 	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x9e\x01\"\x9b\x01\xba\x01\x97\x01\n" +
 	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\bvideoIds\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
-	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x8d\x01\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\x127\n" +
+	"\x18allow_stale_own_reaction\x18\x05 \x01(\bR\x15allowStaleOwnReaction\"\x8d\x01\n" +
 	"\x16BatchGetCountsResponse\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\x12;\n" +
 	"\fdislike_mode\x18\x02 \x01(\x0e2\x18.likewise.v1.DislikeModeR\vdislikeMode\"\xb9\x02\n" +

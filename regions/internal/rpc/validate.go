@@ -45,14 +45,17 @@ func Validate(ctx context.Context, call *Call, next Handler) error {
 	return next(ctx, call)
 }
 
+// maxTokenLength is the limit that reaction.proto sets for a consistency token.
+const maxTokenLength = 64
+
 // knownValid is a fast check that lets the most frequent requests skip the slow library protovalidate. True means
 // that the request is valid. False means only that protovalidate must decide.
 func knownValid(request proto.Message) bool {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:
-		return storage.VideoID(req.GetVideoId()).Valid() && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
+		return storage.VideoID(req.GetVideoId()).Valid() && req.GetMaxStaleness() == nil && len(req.GetConsistencyToken()) <= maxTokenLength
 	case *likewisev1.BatchGetCountsRequest:
-		return validBatch(req.GetVideoIds()) && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
+		return validBatch(req.GetVideoIds()) && req.GetMaxStaleness() == nil && len(req.GetConsistencyToken()) <= maxTokenLength
 	case *likewisev1.BatchGetReactionsRequest:
 		return validBatch(req.GetVideoIds())
 	case *likewisev1.WatchCountsRequest:

@@ -20,7 +20,7 @@ import (
 
 func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testing.T) {
 	t.Parallel()
-	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{128,129}|a{255,256}|é{127,128}`), rapid.String())
+	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{64,65}|a{128,129}|a{255,256}|é{127,128}`), rapid.String())
 	rapid.Check(t, func(t *rapid.T) {
 		id, version := text.Draw(t, "id"), rapid.Ptr(rapid.Int64Range(-1, 1), true).Draw(t, "version")
 		counts := &likewisev1.GetCountsRequest{VideoId: id, ConsistencyToken: text.Draw(t, "token")}
@@ -36,7 +36,7 @@ func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testin
 		ids := slices.Repeat([]string{id}, rapid.SampledFrom([]int{0, 1, 2, MaxBatch, MaxBatch + 1}).Draw(t, "ids"))
 		batch := &likewisev1.BatchGetCountsRequest{VideoIds: ids, MaxStaleness: counts.GetMaxStaleness(), ConsistencyToken: counts.GetConsistencyToken()}
 		own, watch := &likewisev1.BatchGetReactionsRequest{VideoIds: ids}, &likewisev1.WatchCountsRequest{VideoIds: ids}
-		for request, fields := range map[proto.Message]int{set: 4, vote: 4, counts: 4, batch: 4, own: 1, watch: 1} {
+		for request, fields := range map[proto.Message]int{set: 4, vote: 4, counts: 5, batch: 5, own: 1, watch: 1} {
 			require.True(t, !knownValid(request) || protovalidate.Validate(request) == nil)
 			require.Equal(t, fields, request.ProtoReflect().Descriptor().Fields().Len(), "knownValid must check the rules of a new field")
 		}
