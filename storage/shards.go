@@ -58,6 +58,9 @@ type CountShards struct {
 	// Identity changes whenever the database may have lost writes, as in a restore. Shards with
 	// different identities must not be merged.
 	Identity string
+	// Position is a position that the snapshot has reached. The results of one query share the slice. A read of
+	// counts from the primary has no position, because a strong read must avoid the slots' heads.
+	Position Position
 }
 
 // SnapshotTime returns the database time of the snapshot in which the shards and the video's

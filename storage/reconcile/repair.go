@@ -69,11 +69,11 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		corrections := map[storage.ShardKey]storage.Tally{}
 		var slots []storage.Slot
-		for _, d := range report.Drifts {
+		for i, d := range report.Drifts {
 			slots = append(slots, d.CounterSlot)
 			if guard.RepairNumber {
 				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
-					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor)
+					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor, i == 0)
 			}
 			corrections[storage.ShardKey{Video: report.Video, Slot: d.CounterSlot}] = d.Recount.Minus(d.Stored)
 		}

@@ -111,14 +111,16 @@ func (d *Traits) Grants(role string) []Grant {
 		placements = []string{"placements"}
 	}
 
-	countTables := append([]string{"topology", "videos", "counter_shards", "cursors"}, heartbeat...)
+	followerTables := append([]string{
+		"topology", "videos", "likewise_video_sequence", "counter_shards", "cursors", "slots", "reactions", "changes", "audits",
+	}, heartbeat...)
 
 	switch role {
 	case WriteRole:
 		return []Grant{
 			{Rights: "SELECT", Tables: append([]string{"topology", "erasure_key"}, placements...)},
 			{Rights: "SELECT, INSERT", Tables: []string{"audits"}},
-			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
+			{Rights: "SELECT, UPDATE", Tables: []string{"slots", "likewise_video_sequence"}},
 			{Rights: "SELECT, INSERT, DELETE", Tables: []string{"changes"}},
 			{Rights: "SELECT, INSERT, UPDATE", Tables: append(heartbeat,
 				"nodes", "videos", "cursors", "erasures", "likewise_imports", "likewise_merges")},
@@ -127,8 +129,8 @@ func (d *Traits) Grants(role string) []Grant {
 	case SiteRole:
 		return []Grant{{Rights: "SELECT", Tables: []string{"video_counts"}}}
 	case ReadRole:
-		return []Grant{{Rights: "SELECT", Tables: slices.Concat(countTables, placements, []string{"slots", "reactions", "changes", "audits"})}}
+		return []Grant{{Rights: "SELECT", Tables: slices.Concat(followerTables, placements)}}
 	default:
-		return []Grant{{Rights: "SELECT", Tables: countTables}}
+		return []Grant{{Rights: "SELECT", Tables: followerTables}}
 	}
 }

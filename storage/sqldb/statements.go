@@ -69,6 +69,19 @@ func (s Scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
 
+// Position returns a subquery with a row for each element of a storage.Position, to be ordered by slot. A slot's
+// next_offset is its first uncounted change: the projector's cursor if the slot is asynchronous, or else the head.
+// Three rows with negative slots come first: a zero in place of CockroachDB's timestamp, the next sequence number
+// of videos, and the next sequence number of audits.
+func (s Scope) Position() string {
+	return fmt.Sprintf(`(SELECT slot, min(next_offset) AS next_offset FROM (
+		SELECT slot, next_offset FROM %[1]sslots WHERE slot >= 0
+		UNION ALL SELECT slot, next_offset FROM %[1]scursors WHERE name = 'counts' AND as_of < 'infinity'
+		UNION ALL SELECT -3, 0
+		UNION ALL SELECT -2, next_number FROM %[1]slikewise_video_sequence WHERE id = 1
+		UNION ALL SELECT -1, next_offset FROM %[1]scursors WHERE name = 'repairs' AND slot = 0) AS offsets GROUP BY slot)`, s.Schema())
+}
+
 // AmongRows lets a DELETE remove a limited number of rows from the slot $1. A template uses it like this:
 //
 //	DELETE FROM t WHERE {{.AmongRows "key"}} FROM t WHERE … LIMIT 100))

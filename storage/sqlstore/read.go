@@ -63,6 +63,17 @@ func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos
 	return counts, nil
 }
 
+// CountChanges reads the updates of all counts and video states after a position, in one statement that locks no
+// row. since is nil or the position of an earlier result. If there are more than limit updates, CountChanges reads
+// none of them. It reads from the follower, or from the primary if no follower is configured.
+func (s *Store) CountChanges(ctx context.Context, since storage.Position, limit int) (storage.CountChanges, error) {
+	changes, err := s.counts.Changes(ctx, since, limit)
+	if err != nil {
+		return storage.CountChanges{}, fmt.Errorf("read changes of counts: %w", err)
+	}
+	return changes, nil
+}
+
 // maxCommitDelay bounds the time from the start of a write's transaction to its commit.
 const maxCommitDelay = 10 * time.Second
 

@@ -105,7 +105,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	for role, forbidden := range map[string][]string{
 		sqldb.WriteRole:        {"DELETE FROM audits", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
 		sqldb.ReadRole:         {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
-		sqldb.CountsReaderRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
+		sqldb.CountsReaderRole: {"SELECT key FROM idempotency", "SELECT secret FROM erasure_key", "UPDATE counter_shards SET likes = 1"},
 		sqldb.SiteRole:         {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
 	} {
 		conn := storagetest.Conn(t, as[role])

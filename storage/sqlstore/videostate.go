@@ -45,12 +45,13 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 	return change, nil
 }
 
-// setVideoState commits the state, in a transaction that writes nothing else.
+// setVideoState commits the state, in a transaction that writes no regional table.
 func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
 	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
 
 	batch := &pgx.Batch{}
 	batch.Queue(s.DB.SQL.Traits.Begin)
+	batch.Queue(s.DB.SQL.Text("advance_video_sequence"), 1)
 	batch.Queue(s.DB.SQL.Text("insert_video"), video, state)
 	batch.Queue(s.DB.SQL.Text("lock_video"), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
 	batch.Queue(s.DB.SQL.Text("update_video"), video, state)

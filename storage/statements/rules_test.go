@@ -159,7 +159,7 @@ func matches(pattern string) func(Statement) []string {
 
 func unqualifiedTables(t Statement) []string {
 	return compiled(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
-		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports|likewise_merges)\b`).FindAllString(t.SQL, -1)
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports|likewise_merges|likewise_video_sequence)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Statement) (found []string) {
@@ -194,6 +194,7 @@ func changedTwice(t Statement) (found []string) {
 func isGlobal(table string) bool {
 	return slices.Contains([]string{
 		"videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports", "likewise_merges",
+		"likewise_video_sequence",
 	}, table)
 }
 
@@ -241,7 +242,7 @@ func otherConflict(t Statement) (found []string) {
 		"slots": "slot", "reactions": "slot, video_id, user_id", "counter_shards": "video_id, counter_slot", "changes": "slot, log_offset",
 		"idempotency": "slot, user_id, video_id, key", "videos": "video_id", "nodes": "name", "heartbeat": "name", "cursors": "name, slot",
 		"topology": "epoch, slot", "placements": "placement, slot", "moves": "placement, slot", "likewise_versions": "version",
-		"erasures": "user_hash", "erasure_key": "id", "likewise_imports": "file_hash",
+		"erasures": "user_hash", "erasure_key": "id", "likewise_imports": "file_hash", "likewise_video_sequence": "id",
 	}
 	for _, insert := range strings.Split(unquoted(t.SQL), "INSERT INTO ")[1:] {
 		table, _, _ := strings.Cut(insert, " ")

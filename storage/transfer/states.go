@@ -94,6 +94,7 @@ func (r *run) importStates(ctx context.Context) error {
 func insertStates(ctx context.Context, store *sqlstore.Store, lines []stateLine) error {
 	for part := range slices.Chunk(lines, statesPerStatement) {
 		err := store.DB.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+			tx.Queue("advance_video_sequence", len(part))
 			tx.Queue("transfer_insert_states",
 				sqldb.Column(part, func(l stateLine) storage.VideoID { return l.video }),
 				sqldb.Column(part, func(l stateLine) storage.VideoState { return l.state }))

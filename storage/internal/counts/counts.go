@@ -129,9 +129,14 @@ type countQuery struct {
 // errNoAsOf means that the follower cannot tell how fresh its counts are, so they must not be served.
 var errNoAsOf = errors.New("the server is not a standby, or has replayed no heartbeat of the current primary")
 
-// query runs the count query and calls add for each row. It returns the database's identity,
-// which changes whenever the database may have lost writes.
-func (q *countQuery) query(ctx context.Context, videos []string, columns []any, add func() error) (identity string, err error) {
+func (q *countQuery) onStandby() bool { return q.source == storage.Follower && q.primary != nil }
+
+// query runs the statement and calls add for each row. It returns the database's identity, which changes whenever
+// the database may have lost writes. On a standby, query appends the identity to args, and first reads the
+// standby's position unless position is nil.
+func (q *countQuery) query(
+	ctx context.Context, args []any, position *storage.Position, columns []any, add func() error,
+) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 
@@ -144,14 +149,16 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 	// from just before a restore could get the new identity, and would be mistaken for current counts.
 	identity = q.db.Identity()
 
-	onStandby := q.source == storage.Follower && q.primary != nil
-	if onStandby {
+	if q.onStandby() {
 		batch := &pgx.Batch{}
-		batch.Queue(q.statement.text, videos, identity).Query(scan)
+		if position != nil {
+			batch.Queue(q.db.SQL.Text("follow_position")).Query(sqldb.ScanInto(new(int), (*[]int64)(position)))
+		}
+		batch.Queue(q.statement.text, append(args, identity)...).Query(scan)
 		return identity, pgsession.Send(ctx, q.pool, batch)
 	}
 
-	reported, err := q.primary.Query(ctx, q.pool, scan, q.statement.text, q.statement.arguments(videos)...)
+	reported, err := q.primary.Query(ctx, q.pool, scan, q.statement.text, q.statement.arguments(args...)...)
 	return cmp.Or(reported, identity), err
 }
 
@@ -160,22 +167,14 @@ func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]stor
 	counts := make([]storage.CountShards, len(videos))
 
 	var asOf, projected pgtype.Timestamptz
-	var position int64
+	var place int64
 	var state storage.VideoState
 	var slot, likes, dislikes, rev pgtype.Int8 // NULL for a video without shards
-	columns := []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}
+	columns := []any{&asOf, &projected, &place, &state, &slot, &likes, &dislikes, &rev}
 
-	identity, err := q.query(ctx, ids, columns, func() error {
-		if !asOf.Valid { // checked in every row, because a standby may be promoted between two rows
-			return errNoAsOf
-		}
-
-		c := &counts[position-1]
-		if projected.Valid {
-			c.ProjectionLag = max(0, asOf.Time.Sub(projected.Time))
-		}
-		c.AsOf = asOf.Time.Add(-q.clockUncertainty - c.ProjectionLag)
-		c.Source = q.source
+	var position storage.Position
+	identity, err := q.query(ctx, []any{ids}, &position, columns, func() error {
+		c := &counts[place-1]
 		c.Video = state
 
 		if slot.Valid {
@@ -186,14 +185,35 @@ func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]stor
 				Rev:      rev.Int64,
 			})
 		}
-		return nil
+		return q.setAsOf(c, asOf, projected) // checked in every row, because a standby may be promoted between two rows
 	})
 	if err != nil {
 		return nil, err
 	}
 
+	if q.source == storage.Follower && !q.onStandby() {
+		// CockroachDB's timestamps order its snapshots. now() is rounded, so equal values would prove no order.
+		position = storage.Position{asOf.Time.UnixMicro() - 1}
+	}
+
 	for i := range counts {
 		counts[i].Identity = identity
+		counts[i].Position = position
 	}
 	return counts, nil
+}
+
+// setAsOf sets the as-of, the projection lag and the source of c. asOf is the snapshot's time, and projected is the
+// as-of of the slowest asynchronous slot.
+func (q *countQuery) setAsOf(c *storage.CountShards, asOf, projected pgtype.Timestamptz) error {
+	if !asOf.Valid {
+		return errNoAsOf
+	}
+
+	if projected.Valid {
+		c.ProjectionLag = max(0, asOf.Time.Sub(projected.Time))
+	}
+	c.AsOf = asOf.Time.Add(-q.clockUncertainty - c.ProjectionLag)
+	c.Source = q.source
+	return nil
 }

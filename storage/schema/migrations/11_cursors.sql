@@ -27,5 +27,6 @@ ALTER TABLE {{.Schema}}cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
 INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at)
 SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;
 
--- The reconciler's scan of all videos has one cursor, in slot 0.
-INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at) VALUES ('reconcile', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
+-- The reconciler's scan of all videos has one cursor, in slot 0. The cursor 'repairs' holds the next sequence_number of the table audits.
+INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at)
+VALUES ('reconcile', 0, 1, now(), now()), ('repairs', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;

@@ -1,4 +1,5 @@
 -- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide.
+-- The first row of each transaction has a sequence_number, which comes from the cursor 'repairs'.
 CREATE TABLE IF NOT EXISTS {{.Schema}}audits (
     video_id        {{.ID}}     NOT NULL,
     counter_slot    INT8        NOT NULL,
@@ -10,6 +11,7 @@ CREATE TABLE IF NOT EXISTS {{.Schema}}audits (
     cause           TEXT        NOT NULL,
     actor           TEXT        NOT NULL,
     created_at      TIMESTAMPTZ NOT NULL,
+    sequence_number INT8,
     CONSTRAINT audits_pkey PRIMARY KEY (video_id, counter_slot, repair)
 ){{.ByRow}};
 
@@ -18,3 +20,6 @@ CREATE INDEX IF NOT EXISTS audits_by_time ON {{.Schema}}audits (created_at, vide
 
 -- The audit records of one video are listed newest first.
 CREATE INDEX IF NOT EXISTS audits_by_video ON {{.Schema}}audits (video_id, created_at, counter_slot);
+
+-- A node finds the repairs since its last poll.
+CREATE INDEX IF NOT EXISTS audits_by_sequence ON {{.Schema}}audits (sequence_number);

@@ -85,15 +85,19 @@ CREATE TABLE IF NOT EXISTS public.nodes (
     CONSTRAINT nodes_incarnation_check CHECK (incarnation >= 1)
 ) LOCALITY GLOBAL;
 
--- The videos whose state an administrator has set. A video without a row is active.
+-- The videos whose state an administrator has set. A video without a row is active. sequence_number orders the last changes of the states. It comes from likewise_video_sequence.
 CREATE TABLE IF NOT EXISTS public.videos (
-    video_id   TEXT        NOT NULL,
-    state      INT2        NOT NULL,
-    generation INT8        NOT NULL DEFAULT 1,
-    updated_at TIMESTAMPTZ NOT NULL,
+    video_id        TEXT        NOT NULL,
+    state           INT2        NOT NULL,
+    generation      INT8        NOT NULL DEFAULT 1,
+    updated_at      TIMESTAMPTZ NOT NULL,
+    sequence_number INT8,
     CONSTRAINT videos_pkey PRIMARY KEY (video_id),
     CONSTRAINT videos_state_check CHECK (state IN (1, 2, 3))
 ) LOCALITY GLOBAL;
+
+-- A node finds the states that have changed since its last poll.
+CREATE INDEX IF NOT EXISTS videos_by_sequence ON public.videos (sequence_number);
 
 -- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table. If counts_async is true, a write leaves the counter shards to the projector.
 CREATE TABLE IF NOT EXISTS public.slots (
@@ -222,10 +226,11 @@ ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
 INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
 SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;
 
--- The reconciler's scan of all videos has one cursor, in slot 0.
-INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at) VALUES ('reconcile', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
+-- The reconciler's scan of all videos has one cursor, in slot 0. The cursor 'repairs' holds the next sequence_number of the table audits.
+INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
+VALUES ('reconcile', 0, 1, now(), now()), ('repairs', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
 
--- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide.
+-- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide. The first row of each transaction has a sequence_number, which comes from the cursor 'repairs'.
 CREATE TABLE IF NOT EXISTS public.audits (
     video_id        TEXT        NOT NULL,
     counter_slot    INT8        NOT NULL,
@@ -239,6 +244,7 @@ CREATE TABLE IF NOT EXISTS public.audits (
     cause           TEXT        NOT NULL,
     actor           TEXT        NOT NULL,
     created_at      TIMESTAMPTZ NOT NULL,
+    sequence_number INT8,
     CONSTRAINT audits_pkey PRIMARY KEY (video_id, counter_slot, repair)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
@@ -247,6 +253,9 @@ CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id
 
 -- The audit records of one video are listed newest first.
 CREATE INDEX IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
+
+-- A node finds the repairs since its last poll.
+CREATE INDEX IF NOT EXISTS audits_by_sequence ON public.audits (sequence_number);
 
 -- One row for each erased user, and for each id that was merged into such a user. user_id is empty once the erasure is complete. An incomplete erasure undoes the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS public.erasures (
@@ -321,9 +330,19 @@ SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-w
  WHERE NOT EXISTS (SELECT 1 FROM public.topology)
     ON CONFLICT (epoch, slot) DO NOTHING;
 
+-- The next sequence_number of the table videos. A change of a state locks the only row, so the numbers are in commit order.
+CREATE TABLE IF NOT EXISTS public.likewise_video_sequence (
+    id          INT8 NOT NULL,
+    next_number INT8 NOT NULL,
+    CONSTRAINT likewise_video_sequence_pkey PRIMARY KEY (id)
+) LOCALITY GLOBAL;
+
+-- The numbers start at 1.
+INSERT INTO public.likewise_video_sequence (id, next_number) VALUES (1, 1) ON CONFLICT (id) DO NOTHING;
+
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, 'dab2588cae97ad93')
+VALUES (1, 1, 'b68296a6457249b3')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
@@ -342,7 +361,7 @@ GRANT SELECT ON TABLE public.topology, public.erasure_key, public.placements TO 
 GRANT SELECT, INSERT ON TABLE public.audits TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
+GRANT SELECT, UPDATE ON TABLE public.slots, public.likewise_video_sequence TO likewise_write;
 
 -- Nodes.
 GRANT SELECT, INSERT, DELETE ON TABLE public.changes TO likewise_write;
@@ -372,7 +391,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- Commands that only read.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.placements, public.slots, public.reactions, public.changes, public.audits TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.videos, public.likewise_video_sequence, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits, public.placements TO likewise_read;
 
 -- Commands that only read: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -390,7 +409,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_counts_reader;
 GRANT USAGE ON SCHEMA public TO likewise_counts_reader;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors TO likewise_counts_reader;
+GRANT SELECT ON TABLE public.topology, public.videos, public.likewise_video_sequence, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits TO likewise_counts_reader;
 
 -- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';
