@@ -3,6 +3,7 @@ package testkit
 import (
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -191,7 +192,8 @@ func (db *Database) videoStateLocked(video storage.VideoID) storage.VideoState {
 	return storage.VideoActive
 }
 
-// PutShards replaces all counter shards of a video. A follower does not see the change.
+// PutShards replaces all counter shards of a video. Like a correction by SQL, it bypasses the log.
+// So neither a follower nor a poll sees the change.
 func (db *Database) PutShards(video storage.VideoID, shards ...storage.CounterShard) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -202,27 +204,23 @@ func (db *Database) PutShards(video storage.VideoID, shards ...storage.CounterSh
 	}
 }
 
-// CountShards returns a video's current counter shards, as the primary does.
-func (db *Database) CountShards(video storage.VideoID) storage.CountShards {
+// current adds a video's state and counter shards on the primary to loaded.
+func (db *Database) current(video storage.VideoID, loaded storage.CountShards) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
-	return storage.CountShards{
-		AsOf: DatabaseTime(), Source: storage.Primary,
-		Video: db.videoStateLocked(video), Shards: slices.Collect(maps.Values(db.shards[video])),
-	}
+	loaded.Video = db.videoStateLocked(video)
+	loaded.Shards = slices.Collect(maps.Values(db.shards[video]))
+	return loaded
 }
 
-// replay returns a video's counter shards on a follower that has replayed the log up to a time.
-func (db *Database) replay(video storage.VideoID, until time.Time) storage.CountShards {
-	db.mu.Lock()
-	defer db.mu.Unlock()
-
-	loaded := storage.CountShards{AsOf: until, Source: storage.Follower, Video: storage.VideoActive}
+// replay computes a video's state and counter shards from a log, and adds them to loaded.
+func replay(log []commit, video storage.VideoID, loaded storage.CountShards) storage.CountShards {
+	loaded.Video = storage.VideoActive
 	shards := make(map[storage.Slot]storage.CounterShard)
-	for _, entry := range db.log {
+	for _, entry := range log {
 		switch {
-		case entry.video != video || entry.at.After(until):
+		case entry.video != video:
 		case entry.shard != nil:
 			shards[entry.shard.Slot] = *entry.shard
 		default:
@@ -232,4 +230,12 @@ func (db *Database) replay(video storage.VideoID, until time.Time) storage.Count
 
 	loaded.Shards = slices.Collect(maps.Values(shards))
 	return loaded
+}
+
+// logUntil returns the entries of the log up to a time. Their number is the position of a snapshot at that time.
+func (db *Database) logUntil(until time.Time) []commit {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+
+	return db.log[:sort.Search(len(db.log), func(i int) bool { return db.log[i].at.After(until) })]
 }

@@ -34,11 +34,12 @@ type Store struct {
 	BeforeState func(context.Context) error // runs before SetVideoState changes the state
 
 	Follower      *Follower     // nil: the primary also serves the reads that ask for the follower
-	ProjectionLag time.Duration // is reported with the primary's counts, and subtracted from their as-of
-	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
+	ProjectionLag time.Duration // is reported with all counts, and subtracted from their as-of
+	Down          atomic.Bool   // fails count reads and polls of the primary with ErrDatabaseDown
+	PollsFail     atomic.Bool   // fails CountChanges, so that cached counts expire
 
 	// Sets counts the calls that write reactions, and Gets the calls that read reactions. Counts counts the calls that
-	// read counts, and States the calls that set a video's state. A batch is one call.
+	// read counts, and States the calls that set a video's state. A batch is one call. Polls are not counted.
 	Sets, Gets, Counts, States atomic.Int64
 	CountsFrom                 [storage.Primary + 1]atomic.Int64 // Counts, by requested source
 
@@ -52,7 +53,7 @@ type Follower struct {
 	Lag         time.Duration
 	ExtraLag    atomic.Int64                // nanoseconds that are added to Lag
 	Heartbeat   time.Duration               // the as-of is rounded down to a multiple of this interval
-	BeforeCount func(context.Context) error // a hook that runs before each read
+	BeforeCount func(context.Context) error // a hook that runs before each read, but not before a poll
 }
 
 // NewStore returns a store with an empty database.
@@ -189,12 +190,14 @@ func (s *Store) readCounts(ctx context.Context, source storage.Source, videos []
 		return nil, err
 	}
 
+	snapshot, _ := s.snapshot(storage.Primary)
+	if s.Follower == nil {
+		snapshot.Position = nil
+	}
+
 	loaded := make([]storage.CountShards, len(videos))
 	for i, video := range videos {
-		loaded[i] = s.DB.CountShards(video)
-		s.Clock.Observe(loaded[i].AsOf)
-		loaded[i].AsOf = loaded[i].AsOf.Add(-s.ProjectionLag)
-		loaded[i].ProjectionLag = s.ProjectionLag
+		loaded[i] = s.DB.current(video, snapshot)
 	}
 
 	if err := runHook(ctx, s.AfterCount); err != nil {
@@ -208,13 +211,60 @@ func (s *Store) readFollower(ctx context.Context, videos []storage.VideoID) ([]s
 		return nil, err
 	}
 
-	replayed := DatabaseTime().Add(-s.Follower.Lag - time.Duration(s.Follower.ExtraLag.Load()))
+	snapshot, log := s.snapshot(storage.Follower)
 	loaded := make([]storage.CountShards, len(videos))
 	for i, video := range videos {
-		loaded[i] = s.DB.replay(video, replayed)
-		loaded[i].AsOf = replayed.Truncate(s.Follower.Heartbeat)
+		loaded[i] = replay(log, video, snapshot)
 	}
 	return loaded, nil
+}
+
+// snapshot returns the times and the position of a source, and the part of the log that the source has counted.
+func (s *Store) snapshot(source storage.Source) (storage.CountShards, []commit) {
+	now := DatabaseTime()
+	counted := now.Add(-s.ProjectionLag)
+	snapshot := storage.CountShards{AsOf: counted, ProjectionLag: s.ProjectionLag, Source: storage.Primary}
+
+	if source == storage.Follower && s.Follower != nil {
+		counted = counted.Add(-s.Follower.Lag - time.Duration(s.Follower.ExtraLag.Load()))
+		snapshot.AsOf = counted.Truncate(s.Follower.Heartbeat)
+		snapshot.Source = source
+	} else {
+		s.Clock.Observe(now)
+	}
+
+	log := s.DB.logUntil(counted)
+	snapshot.Position = storage.Position{int64(len(log))}
+	return snapshot, log
+}
+
+// CountChanges polls the log of the follower, or of the primary if there is no follower. It runs no hook.
+func (s *Store) CountChanges(_ context.Context, since storage.Position, limit int) (storage.CountChanges, error) {
+	if s.PollsFail.Load() || s.Down.Load() && s.Follower == nil {
+		return storage.CountChanges{}, ErrDatabaseDown
+	}
+
+	snapshot, log := s.snapshot(storage.Follower)
+	changes := storage.CountChanges{Snapshot: snapshot}
+	if since == nil {
+		return changes, nil
+	}
+
+	log = log[min(int(since[0]), len(log)):]
+	changes.Changes = int64(len(log))
+	if len(log) > limit {
+		return changes, nil
+	}
+
+	changes.Complete = true
+	for _, entry := range log {
+		if entry.shard == nil {
+			changes.Reload = append(changes.Reload, entry.video)
+		} else {
+			changes.Shards = append(changes.Shards, storage.VideoShard{Video: entry.video, CounterShard: *entry.shard})
+		}
+	}
+	return changes, nil
 }
 
 // SetVideoState changes a video's state.
