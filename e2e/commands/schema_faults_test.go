@@ -44,7 +44,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 
 	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
 	requireOutput(t, statusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
-	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
+	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--spread", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }
 

@@ -42,7 +42,7 @@ func (f *fixtures) database(t *testing.T, regions string) (address string) {
 	t.Helper()
 	address = storagetest.EmptyURL(t)
 	if regions != "" {
-		requireOutput(t, statusOK, "", "migrate", "--database-url", address, "--regions", regions)
+		requireOutput(t, statusOK, "", "migrate", "--database-url", address, "--spread", "--regions", regions)
 	}
 	return address
 }

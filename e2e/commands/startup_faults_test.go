@@ -50,7 +50,6 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 		"max-stale below default max-age":  {f.singleNode(f.database(t, ""), "--counts-max-stale", "1500ms"), statusUsage, []string{"--counts-max-stale: want at least --counts-max-age (2s), have 1.5s"}},
 		"a follower without rights":        {f.clusterNode("eu-1", ready, "--follower-url", keyValue(t, noRead)), statusFailed, []string{"--follower-url: ", `TO "bad_noread"`}},
 		"not migrated":                     {f.clusterNode("eu-1", empty), statusFailed, []string{"--database-url: ", "likewise migrate"}},
-		"migrated for other regions":       {f.clusterNode("eu-1", other), statusUsage, []string{"--region: ", "serves the regions ap", "correct --region"}},
 		"migrated for more than one alone": {f.singleNode(ready), statusUsage, []string{"--region: ", "serves the regions eu, us", "--join"}},
 		"migrate it for others":            {[]string{"migrate", "--database-url", ready, "--regions", "eu"}, statusUsage, []string{"--regions: ", "eu, us", "name those"}},
 		"verify without a database":        {[]string{"verify", "cat", "--addr", "127.0.0.1:1", "--database-url", unreachable}, statusFailed, []string{"--database-url: ", "start it"}},

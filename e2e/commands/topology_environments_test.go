@@ -32,6 +32,7 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "zone"}, statusOK, "epoch 1: ap, eu, us\n"},
 		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap"}, statusOK, "epoch 1: ap, eu, us\n"},
 		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "region"}, statusUsage, "topology apply --survive region"},
+		{newFixtures(t).clusterNode("eu-1", database, "--region", "mars"), statusUsage, "serves the regions ap, eu, us, not mars"},
 		{topology("plan"), statusOK, "There is nothing to do"},
 		{topology("plan", "--regions", "eu,mars"), statusFailed, "--regions: no node of the cluster is in mars"},
 		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},

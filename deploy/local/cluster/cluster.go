@@ -114,7 +114,7 @@ func (c *Cluster) startNetwork(ctx context.Context) (err error) {
 	return nil
 }
 
-// migrate runs "likewise migrate", as an operator would.
+// migrate runs "likewise migrate", as an operator would. Every region gets slots, so that any region can commit writes.
 func (c *Cluster) migrate(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.config.StartTimeout, errStartTimeout)
 	defer cancel()
@@ -122,7 +122,7 @@ func (c *Cluster) migrate(ctx context.Context) error {
 	return process.Run(ctx, process.Spec{
 		Path: c.config.Binary,
 		Args: []string{"migrate", "--regions", strings.Join(c.config.Regions, ",")},
-		Env:  append(c.environment(c.config.DatabaseURL), "LIKEWISE_COUNTING="+c.config.Counting),
+		Env:  append(c.environment(c.config.DatabaseURL), "LIKEWISE_SPREAD=true", "LIKEWISE_COUNTING="+c.config.Counting),
 	}, filepath.Join(c.dir, "migrate.log"))
 }
 

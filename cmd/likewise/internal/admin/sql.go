@@ -12,7 +12,7 @@ import (
 
 // SQL is the command "sql".
 type SQL struct {
-	Regions     []string `required:"" placeholder:"REGION" help:"Divide the slots among these regions, as migrate does."`
+	Regions     []string `required:"" placeholder:"REGION" help:"Assign the slots to these regions, as migrate does."`
 	DB          string   `name:"db" default:"cockroach" enum:"cockroach,postgres" help:"Print the statements for cockroach or postgres."`
 	Survive     string   `placeholder:"GOAL" help:"Make CockroachDB survive the loss of a zone or a region. Default: region if there are three regions or more."`
 	DatabaseURL string   `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Take the database's name from this URL, instead of likewise. The command does not connect."`
@@ -43,6 +43,7 @@ func (c *SQL) Run(std cli.Streams) error {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
 
+	homes = cli.DefaultHomes(homes, sqldb.Dialect(c.DB))
 	spec := schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive)}
 	if err := spec.Validate(); err != nil { // only the goal is still unchecked
 		return cli.Usagef("--survive: %w", err)

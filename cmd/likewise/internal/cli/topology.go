@@ -48,6 +48,15 @@ func ContiguousRegions(names []string) (homes storage.SlotRegions, _ error) {
 	return homes, nil
 }
 
+// DefaultHomes adapts the result of ContiguousRegions to a database. On PostgreSQL the first region serves all slots,
+// because a transaction is slow far from the primary.
+func DefaultHomes(homes storage.SlotRegions, dialect sqldb.Dialect) storage.SlotRegions {
+	if dialect == sqldb.PostgreSQL {
+		return schema.Rebalance(homes, homes[:1])
+	}
+	return homes
+}
+
 // CheckSurvive checks the value of --survive against --db and the number of regions. goal and db may be empty.
 func CheckSurvive(goal, db string, regions int) error {
 	switch {

@@ -24,7 +24,8 @@ type Migrate struct {
 	cli.ConfigFlag
 	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
 	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of public."`
-	Regions     []string `required:"" placeholder:"NAME" help:"Divide a new database's 256 slots among these regions. On CockroachDB, the first is the primary region."`
+	Regions     []string `required:"" placeholder:"NAME" help:"Name the regions, the primary's region first. On PostgreSQL, that region serves all 256 slots of a new database. On CockroachDB, the regions share the slots."`
+	Spread      bool     `help:"Divide a new database's slots among all regions on PostgreSQL too. Writes far from the primary are then slower."`
 	Survive     string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region. With region, each commit waits for a second region. Default: region with three regions or more."`
 	Counting    string   `enum:",sync,async" default:"" placeholder:"MODE" help:"Update a new database's counts in each write (sync, the default) or in the background (async)."`
 	Roles       bool     `help:"Also create roles with the least rights for a node, and a role that may read only the view video_counts. Their names derive from the database and the schema."`
@@ -73,9 +74,18 @@ func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
 	return c.explain(c.migrate(ctx, std, spec))
 }
 
+// specFor adapts the homes of the slots to the kind of database.
+func (c *Migrate) specFor(dialect sqldb.Dialect, spec schema.Spec) schema.Spec {
+	if !c.Spread {
+		spec.Homes = cli.DefaultHomes(spec.Homes, dialect)
+	}
+	return spec
+}
+
 func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
 	dialect := sqldb.Dialect(c.DB)
 	database := cli.DatabaseName(c.DatabaseURL)
+	spec = c.specFor(dialect, spec)
 
 	if c.JSON {
 		statements, err := spec.Statements(dialect, database)
@@ -101,13 +111,17 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	}
 	defer store.Close()
 
-	if c.DB != "" && c.DB != string(store.DB.Dialect()) {
-		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.DB.Dialect())
+	dialect := store.DB.Dialect()
+	if c.DB != "" && c.DB != string(dialect) {
+		return usageErrorf("db", "the database is %s: correct --db or --database-url", dialect)
+	}
+	if err := cli.CheckSurvive(c.Survive, string(dialect), len(c.Regions)); err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
 	}
 
 	isNew := errors.Is(store.Schema.CheckVersion(ctx), sqldb.ErrNoSchema)
 	bar := cli.NewProgress(std, "migrating", -1)
-	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
+	newRoles, err := migrateAndListNewRoles(ctx, store, c.specFor(dialect, spec))
 	bar.Clear()
 	if err != nil {
 		return err
@@ -117,7 +131,10 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	if err != nil {
 		return err
 	}
-	if wanted := slices.Compact(slices.Sorted(slices.Values(spec.Homes[:]))); regionList(topology) != strings.Join(wanted, ", ") {
+
+	serving := topology.Regions()
+	isUnnamed := func(region routing.Region) bool { return !slices.Contains(spec.Homes[:], string(region)) }
+	if slices.ContainsFunc(serving, isUnnamed) || dialect == sqldb.CockroachDB && len(serving) < len(c.Regions) {
 		return usageErrorf("regions", `this database serves the regions %s: name those, or change them with "likewise topology"`,
 			regionList(topology))
 	}
@@ -160,6 +177,10 @@ func (c *Migrate) printResult(w io.Writer, topology routing.Topology, newRoles [
 	}
 
 	fmt.Fprintf(w, "schema is up to date; topology epoch %d: %s\n", topology.Epoch, regionList(topology))
+	if len(topology.Regions()) == 1 && len(c.Regions) > 1 {
+		fmt.Fprintf(w, "%s serves all slots, so run the primary there; the other regions forward their writes\n", regionList(topology))
+	}
+
 	switch {
 	case len(newRoles) > 0:
 		fmt.Fprintf(w, "roles created: %s. Give each a certificate or a password: ALTER ROLE %s PASSWORD '…'\n",
@@ -180,8 +201,6 @@ func (c *Migrate) explain(err error) error {
 	switch otherGoal, hasOtherGoal := errors.AsType[*schema.SurvivalError](err); {
 	case hasOtherGoal:
 		return usageErrorf("survive", `%w: "likewise topology apply --survive %s" changes it`, otherGoal, c.Survive)
-	case errors.Is(err, schema.ErrSinglePrimary):
-		return usageErrorf("survive", "%w", schema.ErrSinglePrimary)
 	case errors.Is(err, projection.ErrOtherMode):
 		return usageErrorf("counting", `%w; remove the flag, or run "likewise topology counting %s"`, err, c.Counting)
 	default:

@@ -209,11 +209,11 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 	return err
 }
 
-// checkRegion refuses a region that was never part of the topology. A region that has lost all its slots keeps its
-// nodes, which forward writes.
+// checkRegion refuses a region that was never part of CockroachDB's topology. A region that has lost all its slots keeps
+// its nodes, which forward writes. On PostgreSQL any region may join, because only the primary's region needs slots.
 func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error {
 	region := n.cfg.Server.Region
-	if slices.Contains(topology.Regions(), region) {
+	if n.store.DB.Dialect() == sqldb.PostgreSQL || slices.Contains(topology.Regions(), region) {
 		return nil
 	}
 

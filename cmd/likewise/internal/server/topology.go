@@ -15,6 +15,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
@@ -156,7 +157,8 @@ func (c *topologyCounting) switchMode(ctx context.Context, std cli.Streams, stor
 // targetFlags describe the topology that plan and apply aim at.
 type targetFlags struct {
 	topologyFlags
-	Regions  []string `xor:"slots" placeholder:"NAME" help:"Divide the slots evenly among these regions, and move as few slots as possible."`
+	Regions  []string `xor:"slots" placeholder:"NAME" help:"Name all regions. On PostgreSQL, only the slots of an omitted region move, to the first region. On CockroachDB, the regions share the slots evenly."`
+	Spread   bool     `help:"Divide the slots evenly among --regions on PostgreSQL too."`
 	Serve    []string `xor:"slots" placeholder:"REGION=SLOTS" help:"Let a region serve these slots, such as eu=0-84 or eu=7."`
 	MoveRows bool     `help:"On CockroachDB, also move each slot's rows to the region that serves it. This rewrites all big tables."`
 	Survive  string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region."`
@@ -164,19 +166,27 @@ type targetFlags struct {
 
 // Validate checks the flags without a database. kong calls it.
 func (f *targetFlags) Validate() error {
-	_, err := f.assign(storage.SlotRegions{})
+	_, err := f.assign(schema.Layout{})
 	return errors.Join(f.DatabaseFlags.Validate(), err)
 }
 
 // assign applies --regions or --serve to the current assignment of slots.
-func (f *targetFlags) assign(served storage.SlotRegions) (storage.SlotRegions, error) {
+func (f *targetFlags) assign(layout schema.Layout) (storage.SlotRegions, error) {
+	served := layout.Served
 	if len(f.Regions) > 0 {
-		regions, err := cli.ParseRegions(f.Regions)
-		var names []string
-		for _, region := range regions {
-			names = append(names, string(region))
+		named, err := cli.ContiguousRegions(f.Regions)
+		if err != nil {
+			return served, err
 		}
-		return schema.Rebalance(served, names), err
+		if f.Spread || layout.Dialect == sqldb.CockroachDB {
+			return schema.Rebalance(served, named.Regions()), nil
+		}
+
+		for slot, region := range served {
+			if !slices.Contains(named[:], region) {
+				served[slot] = named[0]
+			}
+		}
 	}
 
 	for _, text := range f.Serve {
@@ -200,7 +210,7 @@ func (f *targetFlags) plan(ctx context.Context, store *sqlstore.Store) (layout s
 		return layout, plan, err
 	}
 
-	served, err := f.assign(layout.Served)
+	served, err := f.assign(layout)
 	if err != nil {
 		return layout, plan, err
 	}
