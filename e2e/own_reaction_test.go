@@ -18,7 +18,7 @@ import (
 func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
-	c := singleNode(t, "--counts-refresh", "50m", "--counts-max-age", "60m", "--counts-max-stale", "60m")
+	c := singleNode(t, "--counts-max-age", "60m", "--counts-max-stale", "60m")
 	node, ann := c.Nodes()[0], token(t, "ann")
 	requireShown := func(ownReaction likewisev1.Reaction, counts string) *likewisev1.CountsOutcome {
 		t.Helper()
@@ -32,13 +32,13 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 		return cat
 	}
 
-	// The test writes directly to the database, not through the node, so the node's count cache stays stale.
+	// The test writes directly to the database, not through the node, so the node's cache is stale until its next poll.
 	store := storagetest.Open(t, c.Config.DatabaseURL)
 	requireShown(none, "0:0")
 	storagetest.Write(t, store, "cat", "bob", storage.Like)
-	requireShown(none, "0:0") // from the cache
 	storagetest.Write(t, store, "cat", "ann", storage.Like)
 	requireShown(like, "2:0")
+	requireHTTP(t, http.StatusOK, ann, "GET "+node.Addr()+"/v1/videos/cat/reaction-counts?maxStaleness=0s") // caches both likes
 
 	// With asynchronous counting, a background job (the projection) adds each write to the counts later. The counts
 	// that the user Ann reads must include her own write even while that job is paused.
@@ -52,7 +52,7 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 
 	// Move Ann's dislike beyond the part of the change log that a read searches. She then gets the cached counts.
 	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "UPDATE changes SET log_offset = log_offset + 65536 WHERE next = 2")
-	require.True(t, requireShown(dislike, "0:0").GetCountsMayLackOwnReaction())
+	require.True(t, requireShown(dislike, "2:0").GetCountsMayLackOwnReaction())
 
 	getCat := "GET " + node.Addr() + "/v1/videos/cat/reaction-counts?ownReaction=true"
 	body, _ := requireHTTP(t, http.StatusOK, ann, getCat)

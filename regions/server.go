@@ -197,7 +197,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, server := range s.servers() {
 		g.Go(server.Serve)
 	}
-	for _, run := range []func(context.Context){s.auth.Run, s.reactions.Run, s.router.Run} {
+	for _, run := range []func(context.Context){s.auth.Run, s.counts.Run, s.reactions.Run, s.router.Run} {
 		g.Go(func() error {
 			run(running)
 			return nil

@@ -38,7 +38,7 @@ func TestButtonInChromium(t *testing.T) {
 	}
 	public := start("--visitors")
 	private := start("--private-counts")
-	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
+	stale := start("--counts-max-age", "10m", "--counts-max-stale", "10m")
 	hidden, off := start("--visitors", "--dislikes", "hidden"), start("--visitors", "--dislikes", "off")
 	claim := start("--jwt-user-claim", "oid")
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `

@@ -59,7 +59,7 @@ const lockableVideos = `ALTER TABLE videos RENAME TO stored_videos;
 
 func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	t.Helper()
-	cfg.Args = []string{"--counts-max-age=60s", "--counts-refresh=200ms"}
+	cfg.Args = []string{"--counts-max-age=60s"}
 	s := &standbyReader{t: t, fixture: start(t, cfg), standby: storagetest.Standby(t)}
 	url := storagetest.StandbyURL(t, s.standby, s.Config.DatabaseURL)
 	s.rival = s.startRival(t, "--follower-url", url).Nodes()[0]
@@ -161,7 +161,6 @@ func TestWithoutRevisionCheckCacheLosesLikes(t *testing.T) {
 // The call returns when about 200 likes have succeeded or a count is wrong.
 func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *countLoad) {
 	cfg.Regions, cfg.RTT = []string{"eu", "us"}, wan.Uniform(40*time.Millisecond)
-	cfg.Args = []string{"--counts-refresh=1ms", "--counts-max-age=60s"} // clients see every value that a node caches
 	f := start(t, cfg)
 	return func() *countLoad {
 		l := newCountLoad(t, f.Cluster, 1)

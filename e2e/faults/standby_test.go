@@ -44,9 +44,8 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 			}
 			return storagetest.StandbyURL(t, standbys[region], url)
 		},
-		// With a maximum age of 60 s, nodes keep serving counts from a standby whose replay is paused. With a refresh
-		// interval of 200 ms, nodes query the standby often.
-		Args: []string{"--counts-max-age=60s", "--counts-refresh=200ms"},
+		// With a maximum age of 60 s, nodes keep serving counts from a standby whose replay is paused.
+		Args: []string{"--counts-max-age=60s"},
 	})
 	s := standbyTest{newCountLoad(t, c, 2*batchSize), c.Node("eu-1"), c.Node("us-1"), c.Node("ap-1")}
 	stopWriters := s.repeat(c.Nodes(), 4, 200*time.Millisecond, s.like)
@@ -58,7 +57,7 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("counts are current within 2 s after replay resumes", func(t *testing.T) {
 		require.NoError(t, standbys["us"].ResumeReplay(t.Context()))
 		resumed := time.Now()
-		s.awaitStandbyCounts(t, s.us) // the next heartbeat takes up to 0.6 s, and the cache's next refresh 0.2 s
+		s.awaitStandbyCounts(t, s.us) // the next heartbeat takes up to 0.6 s, and the cache's next poll 0.25 s
 		checkRecoveryTime(t, time.Since(resumed), 2*time.Second)
 	})
 	t.Run("each count includes all likes before its as-of", func(t *testing.T) {

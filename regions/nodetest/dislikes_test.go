@@ -80,8 +80,7 @@ type recordedReply struct {
 func recordPublicCalls(t *testing.T, mode string, claims *auth.Claims, others storage.Reaction) (replies []recordedReply) {
 	t.Helper()
 	inFakeTime(t, func(t *testing.T) {
-		n := startNode(t, "n1", cacheForOneSecond, withDislikes(mode), func(cfg *Config, deps *Deps) {
-			cfg.Counts.RefreshAfter = 100 * time.Millisecond // each poll of a stream refreshes, whatever the jitter
+		n := startNode(t, "n1", cacheForOneSecond, withDislikes(mode), func(_ *Config, deps *Deps) {
 			deps.ReadOwn = func(context.Context, storage.UserID, []storage.Key, []time.Time, storage.Source) ([]storage.Own, error) {
 				return []storage.Own{{Counts: &storage.Counts{Tally: storage.Tally{Dislikes: int64(others)}, AsOf: time.Now()}}}, nil
 			}

@@ -132,9 +132,6 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 	t.Run(name, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
 			cfg.WatchStreamsPerClient = 10_000
-			// Disable cache refreshes. Each refresh sends a message to every stream, and its allocations would distort
-			// the memory measurement.
-			cfg.Counts.RefreshAfter, cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour, time.Hour
 		})
 		require.True(t, n.acceptsStream(t, request)) // loads the videos
 		sizes, before := make([]int, 6), used()

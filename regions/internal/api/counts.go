@@ -130,16 +130,13 @@ func (s *ReactionService) readOwn(
 	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf, source)
 }
 
-// loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions. The parameter refresh
-// tells the cache when to reload counts that it already holds.
-func (s *ReactionService) loadCounts(
-	ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh, v visibility,
-) []*likewisev1.CountsOutcome {
+// loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions.
+func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, v visibility) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()
 
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
-	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, countcache.Freshness{Refresh: refresh})) {
+	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, countcache.Freshness{})) {
 		if read.Err != nil {
 			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
 		} else {

@@ -103,13 +103,7 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 		return nil
 	}
 
-	misses, refreshes := l.cost(call.Request)
-	if err := l.cfg.Limiter.Read(ctx, client, misses); err != nil {
-		return err
-	}
-
-	call.SkipRefresh = refreshes > 0 && !l.cfg.Limiter.AllowRefresh(client, refreshes)
-	return nil
+	return l.cfg.Limiter.Read(ctx, client, l.cost(call.Request))
 }
 
 // isPrivileged reports whether a caller reads without rate limits, and sees hidden dislikes.
@@ -118,13 +112,10 @@ func isPrivileged(caller auth.Caller) bool {
 }
 
 // limitLoads adds the limits of the call's client to freshness. The loads of a client that is not signed in get a low
-// priority. A client that has reached its rate limit on cache refreshes starts no refresh.
+// priority.
 func limitLoads(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok {
 		freshness.LowPriority = call.Guest
-		if call.SkipRefresh {
-			freshness.Refresh = countcache.RefreshNever
-		}
 	}
 	return freshness
 }
@@ -135,13 +126,11 @@ func (l *callLimiter) readIDs(request proto.Message) int {
 		return listIDs
 	}
 
-	ids, _ := l.cost(request)
-	return ids
+	return l.cost(request)
 }
 
-// cost returns the work that a request charges to the client's rate limits. misses counts the items that must be read
-// from the database. refreshes counts the cached videos whose counts the request would reload.
-func (l *callLimiter) cost(request proto.Message) (misses, refreshes int) {
+// cost returns how many items a request must read from the database. They count against the client's rate limits.
+func (l *callLimiter) cost(request proto.Message) (misses int) {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:
 		return l.countsCost(req, req.GetVideoId())
@@ -150,20 +139,20 @@ func (l *callLimiter) cost(request proto.Message) (misses, refreshes int) {
 	case *likewisev1.WatchCountsRequest:
 		return l.cfg.Counts.Cost(countcache.Freshness{}, req.GetVideoIds()...)
 	case *likewisev1.BatchGetReactionsRequest:
-		return len(req.GetVideoIds()), 0
+		return len(req.GetVideoIds())
 	case *likewisev1.ListMyReactionsRequest:
-		return cmp.Or(int(req.GetPageSize()), defaultPageSize), 0
+		return cmp.Or(int(req.GetPageSize()), defaultPageSize)
 	case *likewisev1.ExportMyDataRequest:
-		return exportPageSize, 0
+		return exportPageSize
 	default:
-		return 1, 0
+		return 1
 	}
 }
 
-func (l *callLimiter) countsCost(req countsRequest, ids ...string) (misses, refreshes int) {
+func (l *callLimiter) countsCost(req countsRequest, ids ...string) (misses int) {
 	freshness, err := freshnessOf(req)
 	if err != nil || req.GetOwnReaction() {
-		return len(ids), 0
+		return len(ids)
 	}
 	return l.cfg.Counts.Cost(freshness, ids...)
 }

@@ -9,7 +9,6 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
-	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
@@ -119,8 +118,7 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 
 	cache := s.cfg.Counts
 	network := visitorNetwork(ctx, s.cfg.TrustedProxies)
-	misses, _ := cache.Cost(countcache.Freshness{}, string(set.Video))
-	withCounts := misses == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(network, userClient(user)))
+	withCounts := cache.Has(set.Video) || s.cfg.Limiter.AllowCacheMiss(cmp.Or(network, userClient(user)))
 	if withCounts {
 		cache.Prefetch(set.Video)
 	}

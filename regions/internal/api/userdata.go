@@ -13,7 +13,6 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
-	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
 	"likewise/storage/erasure"
@@ -64,7 +63,7 @@ func (s *ReactionService) ListMyReactions(
 		for i, r := range reactions {
 			videos[i] = storage.VideoID(r.GetVideoId())
 		}
-		for i, outcome := range s.loadCounts(ctx, videos, countcache.RefreshInBackground, s.visibilityFor(ctx)) {
+		for i, outcome := range s.loadCounts(ctx, videos, s.visibilityFor(ctx)) {
 			reactions[i].Counts = outcome.GetCounts()
 		}
 	}

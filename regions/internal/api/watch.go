@@ -12,7 +12,6 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
-	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
 	"likewise/storage"
@@ -33,7 +32,7 @@ func (s *ReactionService) addHubs() {
 func (s *ReactionService) newHub(v visibility) *watch.Hub {
 	return watch.New(watch.Config{
 		Load: func(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
-			return s.loadCounts(ctx, videos, countcache.RefreshAndWait, v)
+			return s.loadCounts(ctx, videos, v)
 		},
 		AllowLoad: func(client string) bool { return s.cfg.Limiter.AllowRefresh(client, 1) },
 		Now:       s.cfg.Clock.Now,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/maypok86/otter/v2"
@@ -20,6 +21,9 @@ type Store interface {
 	// CountShardsOf reads the counter shards of distinct videos in one snapshot. It returns one result for each
 	// video, in the order of the videos.
 	CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error)
+	// CountChanges reads from the follower how the counts have changed since a position, unless there are more than
+	// limit changes.
+	CountChanges(ctx context.Context, since storage.Position, limit int) (storage.CountChanges, error)
 	// Identity changes whenever the database may have lost writes, as in a restore.
 	Identity() string
 }
@@ -61,6 +65,11 @@ type Cache struct {
 	entries           *otter.Cache[storage.VideoID, *entry]
 	follower, primary *source
 
+	wasRead  atomic.Bool // a client has read since the last poll
+	position atomic.Pointer[logPosition]
+	lastPoll atomic.Pointer[finishedPoll]
+	polled   atomic.Pointer[chan struct{}]
+
 	mu      sync.Mutex
 	pinned  map[storage.VideoID]*entry // guarded by mu; entries with a load, which must survive an eviction
 	closed  bool                       // guarded by mu
@@ -83,7 +92,7 @@ func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Re
 		return nil, fmt.Errorf("create the count cache: %w", err)
 	}
 
-	return &Cache{
+	c := &Cache{
 		cfg:      cfg,
 		store:    store,
 		clock:    clock,
@@ -93,7 +102,11 @@ func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Re
 		follower: &source{id: storage.Follower, timeout: cfg.LoadTimeout / 2},
 		primary:  &source{id: storage.Primary, timeout: cfg.LoadTimeout},
 		pinned:   make(map[storage.VideoID]*entry),
-	}, nil
+	}
+	c.position.Store(&logPosition{})
+	c.lastPoll.Store(&finishedPoll{})
+	c.polled.Store(new(make(chan struct{})))
+	return c, nil
 }
 
 // Close makes queued and future loads fail with storage.ErrClosing. It waits for the in-flight
@@ -112,81 +125,57 @@ func (c *Cache) Close() {
 // video is deleted, and with a *StaleError if no counts are fresh enough. If ctx ends, the error may wrap
 // context.Cause(ctx) instead.
 func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Counts, error) {
-	req := c.newRequest(f)
-
-	r := c.readCache(req, video)
-	if r.needsRefresh(req) {
-		c.refresh(r.entry)
-	}
-
-	if r.needsLoad() || r.needsProjection(req) {
-		reads := []read{r} // allocated in this branch, so that a cache hit allocates nothing
-		c.fetch(ctx, req, reads)
-		c.awaitProjection(ctx, req, reads)
-		r = reads[0]
-	}
-
-	return c.reply(req, &r, c.clock.Now())
+	result := c.GetMany(ctx, []storage.VideoID{video}, f)[0]
+	return result.Counts, result.Err
 }
 
 // GetMany is Get for distinct videos. It returns one Result for each video, in order. The videos
 // that are not cached share one query on each source.
 func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshness) []Result {
+	c.wasRead.Store(true)
 	req := c.newRequest(f)
 
 	reads := make([]read, len(videos))
-	due := make([]*entry, 0, len(videos))
 	for i, video := range videos {
 		reads[i] = c.readCache(req, video)
-		if reads[i].needsRefresh(req) {
-			due = append(due, reads[i].entry)
-		}
+		reads[i].missIfExpired(req)
 	}
-	loads := c.refresh(due...)
 
 	c.fetch(ctx, req, reads)
-	if f.Refresh == RefreshAndWait {
-		awaitRefresh(ctx, req, loads, reads)
-	}
 	c.awaitProjection(ctx, req, reads)
+	c.recordReads(req, reads...)
 
-	now := c.clock.Now()
 	results := make([]Result, len(videos))
 	for i := range reads {
-		results[i].Counts, results[i].Err = c.reply(req, &reads[i], now)
+		results[i] = reads[i].result()
 	}
 
 	return results
 }
 
-// Cost predicts the database work of reading the videos with the Freshness f, and starts no work itself. misses
-// counts the videos that would wait for the database. refreshes counts the cached videos that would be reloaded.
-func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {
+// Cost predicts how many of the videos a read with the Freshness f would load. It starts no load, but keeps the polls
+// running, as a read does.
+func (c *Cache) Cost(f Freshness, videos ...string) (misses int) {
+	c.wasRead.Store(true)
 	req := c.newRequest(f)
-	for _, video := range videos {
-		var r read
-		if e, ok := c.lookup(storage.VideoID(video)); ok {
-			r.entry = e
-			r.view = e.view()
-			r.answer = c.answerFromCache(req, r.view)
-		}
+	canReload := !c.follower.down.Load() || !c.primary.down.Load()
 
-		if r.needsLoad() {
+	for _, video := range videos {
+		cached := c.peek(storage.VideoID(video))
+		if c.answerFromCache(req, cached) == "" || cached.expired(req.arrived) && canReload {
 			misses++
-		} else if r.needsRefresh(req) && !r.entry.isLoading() {
-			refreshes++
 		}
 	}
 
-	return misses, refreshes
+	return misses
 }
 
-// Prefetch starts a background load of a video, unless the cached counts are fresh enough for a default read.
-func (c *Cache) Prefetch(video storage.VideoID) {
-	e := c.entry(video)
-	if !c.newRequest(Freshness{}).isMetBy(e.view()) {
-		c.loadInBackground(e)
+// peek returns the cached counts of a video, or the zero view.
+func (c *Cache) peek(video storage.VideoID) view {
+	if e, ok := c.lookup(video); ok {
+		return e.view()
 	}
+	return view{}
 }
 
 // read tracks one call's progress in getting the counts of one video.
@@ -205,38 +194,37 @@ func (c *Cache) readCache(req request, video storage.VideoID) read {
 
 func (r *read) needsLoad() bool { return r.answer == "" }
 
-func (r *read) needsRefresh(req request) bool {
-	return !r.needsLoad() && req.Refresh != RefreshNever && !req.arrived.Before(r.view.refreshAt)
+// missIfExpired makes the first read of an expired entry load the video.
+func (r *read) missIfExpired(req request) {
+	if !r.view.expired(req.arrived) {
+		return
+	}
+
+	claimed := r.entry.claimReload(req.arrived)
+	if claimed {
+		r.answer = ""
+	}
 }
 
-// reply returns the counts or the error of a finished read, and records the read in the metrics. now is the
-// database's time, from which reply computes the age of the counts for a metric.
-func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
-	if r.answer == answerError {
-		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
-		return Counts{}, r.err
+// result returns the counts or the error of a finished read.
+func (r *read) result() Result {
+	switch {
+	case r.answer == answerError:
+		return Result{Err: r.err}
+	case r.view.deleted():
+		return Result{Err: &storage.VideoDeletedError{}}
+	default:
+		return Result{Counts: r.view.Counts}
 	}
-
-	if r.answer == answerHit && !req.HasBound() {
-		c.metrics.defaultHits[r.view.Source].Inc()
-	} else {
-		c.metrics.reads.WithLabelValues(string(r.answer), r.view.Source.String(), req.label()).Inc()
-	}
-	c.metrics.ages[r.view.Source].Observe(max(0, now.Sub(r.view.AsOf)).Seconds())
-	if r.view.saturated {
-		c.metrics.saturated.Inc()
-	}
-
-	if r.view.deleted() {
-		return Counts{}, &storage.VideoDeletedError{}
-	}
-	return r.view.Counts, nil
 }
 
 // lookup returns the video's entry, and does not create one. It also finds an entry that was evicted from the cache
-// while a load of the video is still unfinished.
+// while a load of the video is still unfinished. Polls push nothing into an evicted entry, so only an entry in the
+// cache gets the times of the last poll.
 func (c *Cache) lookup(video storage.VideoID) (*entry, bool) {
+	poll := c.lastPoll.Load() // read first, because a later poll may miss the entry after an eviction
 	if e, ok := c.entries.GetIfPresent(video); ok {
+		e.follow(poll)
 		return e, true
 	}
 

@@ -13,17 +13,21 @@ import (
 	"likewise/storage"
 )
 
-func TestGetRefreshesInBackground(t *testing.T) {
+func TestExpiryCausesNoStampede(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
-		f.cacheOneOfTwoLikes()
-		advance(269 * ms)
-		require.EqualValues(t, 1, f.get(Freshness{}).Likes)
-		require.Len(t, f.db.queriesOn(storage.Follower), 1, "no jitter makes a refresh due this early")
+		var ids []string
+		for _, video := range videoIDs(200) {
+			f.getMany([]storage.VideoID{video}, Freshness{})
+			ids = append(ids, string(video))
+		}
 
-		advance(62 * ms)
-		require.EqualValues(t, 1, f.get(Freshness{}).Likes, "the call does not wait for the refresh")
-		require.Len(t, f.db.queriesOn(storage.Follower), 2)
-		require.EqualValues(t, 2, f.get(Freshness{}).Likes)
+		advance((minLifetime + maxLifetime) / 2)
+		require.InDelta(t, 100, f.Cost(Freshness{}, ids...), 60, "the entries expire at different times")
+
+		f.db.setLatency(storage.Follower, 100*ms)
+		go f.GetMany(t.Context(), videoIDs(200), Freshness{})
+		require.Len(t, f.db.queriesOn(storage.Follower), 201, "the expired entries share a query")
+		require.Zero(t, f.Cost(Freshness{}, ids...), "no other call waits for that query")
 	})
 }
 
@@ -81,10 +85,6 @@ func TestGetManyQueriesOnceForAllMisses(t *testing.T) {
 			}
 		}
 		require.Equal(t, []int{1, 99}, f.db.queriesOn(storage.Follower))
-
-		advance(331 * ms)
-		f.getMany(videos, Freshness{})
-		require.Equal(t, []int{1, 99, 100}, f.db.queriesOn(storage.Follower), "the refreshes share a query too")
 	})
 }
 
@@ -120,21 +120,16 @@ func TestGetManyStillReturnsCachedVideosWhenQueriesFail(t *testing.T) {
 func TestCostCountsVideosThatNeedDatabaseQuery(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.cacheOneOfTwoLikes()
-		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v", "uncached")))
-		require.Equal(t, 1, missesOf(f.Cost(strict(0), "v")))
+		require.Equal(t, 1, f.Cost(Freshness{}, "v", "uncached"))
+		require.Equal(t, 1, f.Cost(strict(0), "v"))
 		_, cached := f.lookup("uncached")
 		require.False(t, cached)
 
-		advance(331 * ms)
-		misses, refreshes := f.Cost(Freshness{}, "v")
-		require.Zero(t, misses)
-		require.Equal(t, 1, refreshes, "Get would start a refresh in the background")
-
 		advance(3 * time.Second)
-		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v")))
+		require.Equal(t, 1, f.Cost(Freshness{}, "v"))
 		f.db.setFault(storage.Primary, refuse)
 		f.learnHealth()
-		require.Zero(t, missesOf(f.Cost(Freshness{}, "v")), "Get would return the stale counts without a load")
+		require.Zero(t, f.Cost(Freshness{}, "v"), "Get would return the stale counts without a load")
 	})
 }
 
@@ -180,6 +175,3 @@ func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 		require.ErrorIs(t, f.getErr(Freshness{}), storage.ErrClosing)
 	})
 }
-
-// missesOf returns the first result of Cache.Cost.
-func missesOf(misses, _ int) int { return misses }

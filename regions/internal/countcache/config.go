@@ -12,10 +12,6 @@ import (
 type Config struct {
 	Videos int `name:"counts-videos" default:"100000" max:"1000000000" placeholder:"N" group:"Counts:" help:"Cache the counts of at most this many videos."`
 
-	// RefreshAfter is the time after which a video's cached counts are due for a refresh. A cache hit then
-	// reloads them in the background. The cache varies this time randomly by ± 10 %.
-	RefreshAfter time.Duration `name:"counts-refresh" default:"300ms" placeholder:"DURATION" group:"Counts:" help:"Reload a cached count in the background when a client reads it at this age."`
-
 	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
 	// PostgreSQL; see sqldb.DB.MaxAge.
 	MaxAge time.Duration `name:"counts-max-age" placeholder:"DURATION" group:"Counts:" help:"Serve cached counts up to this age, unless the client sets an age. Default: 2s on PostgreSQL, 6s on CockroachDB."`

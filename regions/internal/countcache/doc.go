@@ -4,6 +4,18 @@
 // every acknowledged write, but may be in another region. A load reads one video's counter shards
 // from one source. Concurrent calls share loads, and loads share queries.
 //
+// # Following the change log
+//
+// While clients read, [Cache.Run] polls the follower's change log, and pushes the changed counter shards into the
+// entries. An entry that has missed no change follows the log: it gets each poll's as-of without a load.
+//
+//   - An entry starts to follow if its load covers the position that the polls had reached before the load.
+//   - A poll that does not cover the last position comes from a standby with more lag, and is ignored.
+//   - A gap (a restore, a trimmed log, too many changes) starts a new epoch, which no existing entry follows.
+//   - One entry stops following after a repair, a change of the video's state, an eviction, or about ten minutes.
+//
+// An entry that no poll renews expires within a second. The next call skips step 1 below, and loads the video.
+//
 // # When a read goes to the primary
 //
 // Each call has a [Freshness]: a maximum staleness, and optionally a consistency token. A call that
@@ -25,7 +37,7 @@
 //
 // The cache also loads from the primary in these cases:
 //
-//   - A background refresh or [Cache.Prefetch] skips the follower by the rule of step 2.
+//   - [Cache.Prefetch] skips the follower by the rule of step 2.
 //   - [Cache.Invalidate] reports that this node has changed a video's state.
 //   - [Cache.AfterWrite] gets a write without a usable counter shard.
 //   - With asynchronous counting, a call that is strict or has a token waits for the projection.
@@ -46,5 +58,5 @@
 // primary fails.
 //
 // Start with freshness.go and fetch.go, which choose the source. loader.go batches loads into
-// queries. entry.go merges loads with the counter shards that writes push.
+// queries. entry.go merges loads with the counter shards that writes push. poll.go and expiry.go keep entries current.
 package countcache

@@ -17,11 +17,12 @@ import (
 const maxClockSkew = 2 * time.Second
 
 // entry holds the counter shards of one video. It merges loads from both sources with the shards
-// that writes push, in any order of arrival:
+// that writes and polls push, in any order of arrival:
 //
 //   - For each shard, the value with the highest rev wins.
 //   - Only the load with the newest snapshot sets the as-of and the video's state, and removes shards.
 //   - A push does not raise the as-of, because the entry may still lack other writes.
+//   - A finished poll raises the as-of of all entries that follow the change log, whether they have changed or not.
 type entry struct {
 	video storage.VideoID
 	// identity is the Store.Identity of the database that the shards come from. A restore from a backup changes
@@ -35,6 +36,11 @@ type entry struct {
 	shards  []cachedShard   // guarded by mu; one for each slot
 	current view            // guarded by mu
 	loads   bySource[*load] // guarded by mu; the unfinished load from each source, or nil
+
+	lifetime    time.Duration // guarded by mu; see minLifetime
+	epoch       int64         // guarded by mu; the entry follows the polls of this epoch; 0 means none
+	followUntil time.Time     // guarded by mu; later polls do not apply to the entry
+	stoppedAt   time.Time     // guarded by mu; only a later snapshot lets the entry follow again
 }
 
 // view is a copy of an entry's counts and times.
@@ -49,11 +55,12 @@ type view struct {
 	// The following times are on this process's monotonic clock.
 	freshAt       time.Time // the newest snapshot contains every write acknowledged before freshAt
 	invalidatedAt time.Time // when this node last changed the video's state
-	refreshAt     time.Time // a cache hit from this time on starts a background load
+	expiresAt     time.Time // the first read from this time on loads the video again
 }
 
 func (v view) loaded() bool                 { return v.Source != 0 }
 func (v view) deleted() bool                { return v.state == storage.VideoDeleted }
+func (v view) expired(now time.Time) bool   { return !now.Before(v.expiresAt) }
 func (v view) projectionLag() time.Duration { return v.snapshotTime.Sub(v.AsOf) }
 
 // valid reports whether the view has counts, and whether they are newer than the last invalidation.
@@ -64,9 +71,9 @@ type cachedShard struct {
 	// seenAt is the latest database time at which the shard is known to have existed. If a snapshot from before
 	// seenAt lacks the shard, the entry does not conclude that the shard was deleted.
 	seenAt time.Time
-	// arrivedDuring holds the loads (database reads) that were running when this revision of the shard was cached.
-	// Their snapshots may be older than the shard, so the entry keeps the shard even if those snapshots lack it.
-	arrivedDuring bySource[*load]
+	// predatesLoad is false if the shard arrived after the source's last load began. That load's snapshot may be
+	// older than the shard, so the entry keeps the shard even if the snapshot lacks it.
+	predatesLoad bySource[bool]
 }
 
 func (e *entry) view() view {
@@ -91,9 +98,9 @@ func (e *entry) invalidate() {
 	e.current.invalidatedAt = time.Now()
 }
 
-// push stores the counter shard that a write has updated, and returns the resulting counts. It ignores the shard if
+// push stores the counter shard from a write or a poll, and returns the resulting counts. It ignores the shard if
 // the video is neither loaded nor being loaded, because one shard alone does not give the video's counts.
-func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
+func (e *entry) push(shard storage.CounterShard, seenAt time.Time) view {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -105,7 +112,8 @@ func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
 	cached := e.findLocked(shard.Slot)
 	changed := cached == nil || cached.CounterShard != shard
 
-	e.mergeShardLocked(shard, committedAt)
+	cached = e.mergeShardLocked(shard, seenAt)
+	cached.predatesLoad = bySource[bool]{} // even if the shard was cached, because no poll pushes it again
 	if changed {
 		e.sumLocked()
 	}
@@ -122,23 +130,26 @@ func (e *entry) startLoad(from storage.Source) (l *load, isNew bool) {
 		return unfinished, false
 	}
 
+	for i := range e.shards {
+		e.shards[i].predatesLoad[from] = true
+	}
+
 	l = &load{entry: e, source: from, started: time.Now(), done: make(chan struct{})}
 	e.loads[from] = l
 	return l, true
 }
 
 // fail ends a load with an error. The entry keeps its counts, and does not cache the error.
-func (e *entry) fail(l *load, err error, refreshAt time.Time) {
+func (e *entry) fail(l *load, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
 	l.err = err
-	e.endLoadLocked(l, refreshAt)
+	e.endLoadLocked(l)
 }
 
-// finish merges the result of load l into the entry, and wakes the calls that wait for l. The result includes every
-// write acknowledged before freshAt. refreshAt is when the entry's next refresh is due.
-func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt time.Time) {
+// finish merges the result of load l into the entry, and wakes the calls that wait for l.
+func (e *entry) finish(l *load, result storage.CountShards, valid validity) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -150,17 +161,20 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)
-		e.advanceLocked(result, freshAt)
+		e.advanceLocked(result, valid.freshAt)
+		e.startFollowingLocked(valid)
 	} else {
 		e.mergeOlderLocked(result)
 	}
 
+	e.lifetime = valid.lifetime
+	e.current.expiresAt = later(e.current.expiresAt, l.started.Add(valid.lifetime))
+
 	e.sumLocked()
-	e.endLoadLocked(l, refreshAt)
+	e.endLoadLocked(l)
 }
 
-func (e *entry) endLoadLocked(l *load, refreshAt time.Time) {
-	e.current.refreshAt = refreshAt
+func (e *entry) endLoadLocked(l *load) {
 	e.loads[l.source] = nil
 	close(l.done)
 }
@@ -202,7 +216,7 @@ func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
 	}
 
 	e.shards = slices.DeleteFunc(e.shards, func(s cachedShard) bool {
-		mayBeNewer := s.arrivedDuring[l.source] == l || !snapshotTime.After(s.seenAt) || writtenSince(s.CounterShard, snapshotTime)
+		mayBeNewer := !s.predatesLoad[l.source] || !snapshotTime.After(s.seenAt) || writtenSince(s.CounterShard, snapshotTime)
 		keep := found[s.Slot] || mayBeNewer && guard.Pushes
 		return !keep
 	})
@@ -228,13 +242,13 @@ func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.R
 func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *cachedShard {
 	cached := e.findLocked(shard.Slot)
 	if cached == nil {
-		e.shards = append(e.shards, cachedShard{CounterShard: shard, seenAt: seenAt, arrivedDuring: e.loads})
+		e.shards = append(e.shards, cachedShard{CounterShard: shard, seenAt: seenAt})
 		return &e.shards[len(e.shards)-1]
 	}
 
 	if shard.Rev > cached.Rev || !guard.Rev {
 		cached.CounterShard = shard
-		cached.arrivedDuring = e.loads
+		cached.predatesLoad = bySource[bool]{}
 	}
 	cached.seenAt = later(cached.seenAt, seenAt)
 	return cached

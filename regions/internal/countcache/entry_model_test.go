@@ -190,7 +190,7 @@ func (m *entryModel) readFollower(lag int, heartbeatAge int64) {
 
 func (m *entryModel) finishLoad(from storage.Source) {
 	before, snapshot := m.cachedRevs(), *m.snapshots[from]
-	m.entry.finish(m.loads[from], snapshot, time.Time{}, time.Time{})
+	m.entry.finish(m.loads[from], snapshot, validity{})
 	m.loads[from], m.snapshots[from] = nil, nil
 	if snapshot.AsOf.After(m.newest.AsOf) {
 		m.newest = snapshot

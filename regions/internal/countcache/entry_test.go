@@ -21,7 +21,7 @@ func shard(slot storage.Slot, likes, rev int64) storage.CounterShard {
 func startTestLoad(e *entry, from storage.Source) (finish func(asOf int64, shards ...storage.CounterShard)) {
 	l, _ := e.startLoad(from)
 	return func(asOf int64, shards ...storage.CounterShard) {
-		e.finish(l, storage.CountShards{AsOf: time.UnixMicro(asOf), Source: from, Shards: shards}, time.Time{}, time.Time{})
+		e.finish(l, storage.CountShards{AsOf: time.UnixMicro(asOf), Source: from, Shards: shards}, validity{})
 	}
 }
 
@@ -84,6 +84,12 @@ func TestEntryKeepsShardThatLoadMayHaveMissed(t *testing.T) {
 			startTestLoad(e, storage.Follower)(97, shard(1, 1, 96))
 			finish(100)
 		},
+		"pushed again during the load": func(e *entry) {
+			startTestLoad(e, storage.Follower)(97, shard(1, 1, 96))
+			finish := startTestLoad(e, storage.Follower)
+			e.push(shard(1, 1, 96), time.UnixMicro(97))
+			finish(100)
+		},
 		"pushed before a follower load that lacks the commit": func(e *entry) {
 			startTestLoad(e, storage.Primary)(90)
 			e.push(shard(1, 1, 96), time.UnixMicro(101))
@@ -129,9 +135,9 @@ func TestEntryIgnoresTimesAndStateOfOlderLoad(t *testing.T) {
 	primary, _ := e.startLoad(storage.Primary)
 	follower, _ := e.startLoad(storage.Follower)
 	newer := storage.CountShards{AsOf: time.UnixMicro(30), Source: storage.Follower, Video: storage.VideoDeleted, Shards: []storage.CounterShard{shard(1, 1, 10)}}
-	e.finish(follower, newer, time.Time{}, time.Time{})
+	e.finish(follower, newer, validity{})
 	want := e.view()
-	e.finish(primary, storage.CountShards{AsOf: time.UnixMicro(20), Source: storage.Primary, Video: storage.VideoActive}, time.Now(), time.Time{})
+	e.finish(primary, storage.CountShards{AsOf: time.UnixMicro(20), Source: storage.Primary, Video: storage.VideoActive}, validity{freshAt: time.Now()})
 	requireGuard(t, e.view() == want, "the as-of, freshAt, source and state are from the newer load")
 }
 

@@ -129,8 +129,8 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 
 // deadline returns when a read stops waiting for a source. The zero time means no deadline.
 func (f *fetcher) deadline(s *source, r *read) time.Time {
-	switch {
-	case f.req.acceptsStale(r.entry.view()):
+	switch v := r.entry.view(); {
+	case f.req.acceptsStale(v), f.req.isMetBy(v):
 		return f.staleDeadline
 	case s == f.cache.follower:
 		return f.followerDeadline

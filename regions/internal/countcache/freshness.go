@@ -19,27 +19,9 @@ type Freshness struct {
 	// After is the commit time from a write's consistency token. If After is not zero, the counts
 	// include that write.
 	After time.Time
-	// Refresh says what the call does with cached counts that are fresh enough, but due for a refresh.
-	Refresh Refresh
 	// LowPriority lets the loads of other calls overtake this call's loads in the queue.
 	LowPriority bool
 }
-
-// Refresh selects whether a call reloads cached counts that are older than Config.RefreshAfter, and whether the
-// call waits for that load.
-type Refresh uint8
-
-const (
-	// RefreshInBackground starts a load, and returns the cached counts.
-	RefreshInBackground Refresh = iota
-	// RefreshNever returns the cached counts, and starts no load.
-	RefreshNever
-	// RefreshAndWait starts a load. GetMany returns the loaded counts if they arrive within maxRefreshWait.
-	RefreshAndWait
-)
-
-// maxRefreshWait is how long a call with RefreshAndWait waits for a refresh.
-const maxRefreshWait = 100 * time.Millisecond
 
 // label returns the value of the metric label "bound".
 func (f Freshness) label() string {

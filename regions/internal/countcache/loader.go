@@ -154,7 +154,7 @@ func (s *source) expired() (n int) {
 // failQueuedLocked removes the first n loads from the queue, and ends them with err.
 func (c *Cache) failQueuedLocked(s *source, n int, err error) {
 	for _, l := range s.queue[:n] {
-		l.entry.fail(l, err, time.Time{})
+		l.entry.fail(l, err)
 		c.unpinLocked(l.entry)
 	}
 	s.queue = slices.Delete(s.queue, 0, n)
@@ -205,10 +205,14 @@ func (c *Cache) startQueryLocked(s *source) {
 
 // runQuery queries a batch, updates the source's health, and ends the batch's loads.
 func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
+	position := c.position.Load()
 	results, err := c.query(s, batch)
-	var freshAt time.Time
+
+	valid := validity{lifetime: randomLifetime()}
 	if err == nil {
-		freshAt = c.recordSuccess(s, results[0], started) // all results come from one snapshot
+		valid.freshAt = c.recordSuccess(s, results[0], started) // all results come from one snapshot
+		valid.epoch = position.epochOf(results[0])
+		c.metrics.queries.WithLabelValues(s.id.String(), "ok").Inc()
 	}
 
 	c.mu.Lock()
@@ -221,15 +225,16 @@ func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
 	for i, l := range batch {
 		switch e := l.entry; {
 		case err != nil:
-			e.fail(l, err, c.nextRefresh())
+			e.fail(l, err)
 		case results[i].Identity != e.identity:
-			e.fail(l, errIdentityChanged, c.nextRefresh())
+			e.fail(l, errIdentityChanged)
 		default:
-			e.finish(l, results[i], freshAt, c.nextRefresh())
 			wasEvicted := e.evicted.Swap(false)
 			if wasEvicted {
+				e.stopFollowing() // the entry may have missed pushes
 				c.entries.SetIfAbsent(e.video, e)
 			}
+			e.finish(l, results[i], valid)
 		}
 		c.unpinLocked(l.entry)
 	}

@@ -20,11 +20,12 @@ const (
 type metrics struct {
 	reads     *prometheus.CounterVec
 	queries   *prometheus.CounterVec
-	refreshes prometheus.Counter
+	polls     *prometheus.CounterVec
+	following prometheus.Gauge
 	age       *prometheus.HistogramVec
 	saturated prometheus.Counter
 
-	// These metric series are stored here to save a lookup by label for each video that a call reads.
+	// These metric series are stored here to save a lookup by label in each call.
 	defaultHits bySource[prometheus.Counter]
 	ages        bySource[prometheus.Observer]
 }
@@ -42,13 +43,18 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 			Name: "likewise_regions_count_loads_total",
 			Help: "Database queries for the counts of one or more videos, by source and outcome. Many errors: the cached counts are becoming stale.",
 		}, []string{"source", "outcome"}),
-		refreshes: factory.NewCounter(prometheus.CounterOpts{
-			Name: "likewise_regions_count_refreshes_total",
-			Help: "Cached reads that asked for a background refresh. A high rate is normal when clients watch many videos.",
+		polls: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "likewise_regions_count_polls_total",
+			Help: "Polls of the change log by outcome (ok, gap, behind, error). After a gap, the node loads all cached counts again.",
+		}, []string{"outcome"}),
+		following: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "likewise_regions_counts_following_log",
+			Help: "1 if the change log kept the cached counts current at the last poll. " +
+				"0: cached counts expire, because the write rate is too high, the follower lags, or polls fail.",
 		}),
 		age: factory.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "likewise_regions_counts_age_seconds",
-			Help:    "Age of the returned counts on the database's clock, by source. High: queries are slow or fail, or the follower lags.",
+			Help:    "Age of the oldest count of each read, by source. High: queries are slow or fail, or the follower lags.",
 			Buckets: []float64{.01, .05, .1, .2, .3, .5, .7, 1, 1.5, 2, 3, 4, 5, 6, 8, 10, 30, 60},
 		}, []string{"source"}),
 		saturated: factory.NewCounter(prometheus.CounterOpts{
@@ -63,4 +69,39 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 		m.ages[source] = m.age.WithLabelValues(source.String())
 	}
 	return m
+}
+
+// recordReads records the finished reads of one call. A page of cache hits updates each metric only once.
+func (c *Cache) recordReads(req request, reads ...read) {
+	var defaultHits bySource[float64]
+	var oldest bySource[*view]
+
+	for i := range reads {
+		r := &reads[i]
+		from := r.view.Source
+
+		switch {
+		case r.answer == answerError:
+			c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
+			continue
+		case r.answer == answerHit && !req.HasBound():
+			defaultHits[from]++
+		default:
+			c.metrics.reads.WithLabelValues(string(r.answer), from.String(), req.label()).Inc()
+		}
+
+		if oldest[from] == nil || r.view.AsOf.Before(oldest[from].AsOf) {
+			oldest[from] = &r.view
+		}
+		if r.view.saturated {
+			c.metrics.saturated.Inc()
+		}
+	}
+
+	for from, v := range oldest {
+		if v != nil {
+			c.metrics.defaultHits[from].Add(defaultHits[from])
+			c.metrics.ages[from].Observe(max(0, c.clock.Now().Sub(v.AsOf)).Seconds())
+		}
+	}
 }

@@ -15,12 +15,16 @@ import (
 )
 
 // One writer and many readers use one video for a minute, while both sources fail, hang and lag at random.
+// In most runs the cache polls the change log, which has gaps.
 func TestCountAsOfUnderFaults(t *testing.T) {
 	for seed := range uint64(30) {
 		runInFakeTime(t, fmt.Sprint("seed ", seed), 200*ms, func(t *testing.T, f fixture) {
 			run := &randomRun{fixture: f, uncertainty: time.Duration(seed%3) * 300 * ms, successes: map[string]int{}}
 			f.db.change(func() { f.db.heartbeat, f.db.uncertainty = 100*ms, run.uncertainty })
 			rng := rand.New(rand.NewPCG(seed, 1))
+			if seed%5 > 0 {
+				f.startPolls()
+			}
 			run.write(rng)
 			for start := time.Now(); time.Since(start) < time.Minute; advance(randomDuration(rng, 120*ms)) {
 				run.step(rng)
@@ -51,7 +55,7 @@ func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(val
 func (r *randomRun) step(rng *rand.Rand) {
 	r.clock.Observe(r.db.now()) // as the store's heartbeat does
 	server := pick(rng, storage.Follower, storage.Primary)
-	switch rng.IntN(13) {
+	switch rng.IntN(14) {
 	case 0, 1:
 		r.db.setFault(server, pick[fault](rng, nil, nil, nil, refuse, hang))
 	case 2:
@@ -60,6 +64,8 @@ func (r *randomRun) step(rng *rand.Rand) {
 		r.db.change(func() { r.db.followerLag = pick(rng, 0, 200*ms, 700*ms, 3*time.Second, 90*time.Second) })
 	case 4, 5, 6:
 		r.write(rng)
+	case 7:
+		r.db.setOtherChanges(pick[int64](rng, 0, 0, 0, 0, 0, maxPollChanges))
 	default:
 		freshness := pick(rng, Freshness{}, strict(pick(rng, 0, randomDuration(rng, 4*time.Second))), Freshness{After: r.acked[len(r.acked)-1]})
 		r.readers.Go(func() { r.read(freshness) })

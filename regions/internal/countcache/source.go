@@ -1,14 +1,15 @@
 package countcache
 
 import (
-	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"likewise/storage"
 )
+
+// probeInterval is the shortest time between two probes of a source.
+const probeInterval = 300 * time.Millisecond
 
 // bySource is an array that is indexed by storage.Source.
 type bySource[T any] [storage.Primary + 1]T
@@ -46,7 +47,6 @@ func (c *Cache) recordSuccess(s *source, result storage.CountShards, started tim
 
 	s.lag.Store(int64(lag))
 	s.down.Store(false)
-	c.metrics.queries.WithLabelValues(s.id.String(), "ok").Inc()
 	return freshAt
 }
 
@@ -56,51 +56,13 @@ func (c *Cache) recordFailureLocked(s *source, err error) {
 	c.metrics.queries.WithLabelValues(s.id.String(), "error").Inc()
 	if !errors.Is(err, errPanicked) {
 		s.down.Store(true)
-		s.nextProbe = c.nextRefresh()
+		s.nextProbe = time.Now().Add(probeInterval)
 	}
-}
-
-// refresh starts background loads of the given entries, whose cached counts are due for a refresh.
-func (c *Cache) refresh(due ...*entry) []*load {
-	if len(due) == 0 {
-		return nil
-	}
-
-	c.metrics.refreshes.Add(float64(len(due)))
-	return c.loadInBackground(due...)
-}
-
-// awaitRefresh waits for the loads that refresh cached counts, but no longer than maxRefreshWait from the call's
-// arrival. It then gives each read that was a cache hit the latest cached counts of its video.
-func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read) {
-	for _, l := range loads {
-		if err := l.wait(ctx, req.arrived.Add(maxRefreshWait)); err != nil {
-			break
-		}
-	}
-
-	for _, r := range selectReads(reads, func(r *read) bool { return r.answer == answerHit }) {
-		if v := r.entry.view(); req.isMetBy(v) {
-			r.view = v
-		}
-	}
-}
-
-// loadInBackground starts loads of the entries, and does not wait for them. It uses the source that a default read
-// would try first. While that source is down, it loads at most one entry, as an occasional health check.
-func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
-	first, _ := c.chooseSources(c.newRequest(Freshness{}))
-	if !first.down.Load() {
-		loads = c.load(first, entries...)
-	}
-
-	c.probe(first, entries[0])
-	return loads
 }
 
 // probe checks whether a source that calls avoid has recovered, by loading e from that source in the background.
 // Calls avoid a source that is down. They also avoid the follower if first, the source that they try first, is the
-// primary. Each source gets about one probe per Config.RefreshAfter at most.
+// primary.
 func (c *Cache) probe(first *source, e *entry) {
 	for _, s := range []*source{c.follower, c.primary} {
 		avoided := s.down.Load() || s == c.follower && s != first
@@ -124,13 +86,6 @@ func (c *Cache) reserveProbe(s *source) bool {
 		return false
 	}
 
-	s.nextProbe = c.nextRefresh()
+	s.nextProbe = time.Now().Add(probeInterval)
 	return true
-}
-
-// nextRefresh returns the time Config.RefreshAfter from now, ± 10 %. The jitter spreads the
-// refreshes of videos that were loaded together.
-func (c *Cache) nextRefresh() time.Time {
-	d := c.cfg.RefreshAfter
-	return time.Now().Add(d*9/10 + rand.N(d/5+1)) //nolint:gosec // jitter
 }

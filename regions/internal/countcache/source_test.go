@@ -46,7 +46,7 @@ func TestProbeDetectsThatFollowerOrPrimaryHasRecovered(t *testing.T) {
 			f.db.setFault(tc.down, refuse)
 			require.Equal(t, tc.before, f.get(Freshness{}).Source)
 			f.db.change(func() { f.db.faults[tc.down], f.db.followerLag = nil, tc.laterLag })
-			for range 4 {
+			for range 8 {
 				advance(350 * ms)
 				f.get(Freshness{})
 			}
@@ -56,7 +56,7 @@ func TestProbeDetectsThatFollowerOrPrimaryHasRecovered(t *testing.T) {
 }
 
 // R43
-func TestRefreshUsesLaggingFollowerWhilePrimaryIsDown(t *testing.T) {
+func TestReloadUsesLaggingFollowerWhilePrimaryIsDown(t *testing.T) {
 	inFakeTime(t, 20*time.Second, func(t *testing.T, f fixture) {
 		f.db.setFault(storage.Primary, refuse)
 		for range 5 {
@@ -68,7 +68,7 @@ func TestRefreshUsesLaggingFollowerWhilePrimaryIsDown(t *testing.T) {
 	})
 }
 
-func TestRefreshSwitchesToPrimaryIfFollowerHangs(t *testing.T) {
+func TestReloadSwitchesToPrimaryIfFollowerHangs(t *testing.T) {
 	inFakeTime(t, 200*ms, func(t *testing.T, f fixture) {
 		f.get(Freshness{})
 		f.db.setFault(storage.Follower, hang)
@@ -92,8 +92,8 @@ func TestAgeOfCountsIncludesFollowerLag(t *testing.T) {
 	inFakeTime(t, 1500*ms, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 100*ms)
 		f.get(Freshness{})
-		require.Zero(t, missesOf(f.Cost(strict(1600*ms), "v")))
-		require.Equal(t, 1, missesOf(f.Cost(strict(1599*ms), "v")))
+		require.Zero(t, f.Cost(strict(1600*ms), "v"))
+		require.Equal(t, 1, f.Cost(strict(1599*ms), "v"))
 	})
 }
 
@@ -126,7 +126,7 @@ func TestClockEstimateAheadOfPrimaryDelaysNoRead(t *testing.T) {
 				require.Len(t, f.db.queriesOn(storage.Primary), int(likes))
 			}
 			requireOneQuery(func(time.Time) Freshness { return Freshness{} })
-			require.Zero(t, missesOf(f.Cost(Freshness{}, "v")))
+			require.Zero(t, f.Cost(Freshness{}, "v"))
 			requireOneQuery(func(time.Time) Freshness { return strict(0) })
 			requireOneQuery(func(at time.Time) Freshness { return Freshness{After: at} })
 			requireOneQuery(func(time.Time) Freshness { return Freshness{After: oldToken} })

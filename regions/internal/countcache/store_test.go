@@ -41,6 +41,7 @@ type fakeStore struct {
 	heartbeat     time.Duration // the follower's as-of is rounded down to a multiple of heartbeat
 	replayPaused  time.Time     // if not zero, the follower has replayed nothing after this local time
 	projectionLag time.Duration
+	otherChanges  int64 // the number of changes to other videos that each poll finds
 	identity      string
 	faults        bySource[fault]
 	latency       bySource[time.Duration] // the time between a query's snapshot and its reply
@@ -74,6 +75,10 @@ func (s *fakeStore) setFault(server storage.Source, f fault) {
 
 func (s *fakeStore) setLatency(server storage.Source, d time.Duration) {
 	s.change(func() { s.latency[server] = d })
+}
+
+func (s *fakeStore) setOtherChanges(n int64) {
+	s.change(func() { s.otherChanges = n })
 }
 
 // queriesOn returns the number of videos in each query that the cache has sent to a source.
@@ -141,6 +146,44 @@ func (s *fakeStore) CountShards(ctx context.Context, from storage.Source, video 
 func (s *fakeStore) CountShardsOf(ctx context.Context, from storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	s.mu.Lock()
 	s.queries[from] = append(s.queries[from], len(videos))
+	s.mu.Unlock()
+
+	return s.query(ctx, from, videos...)
+}
+
+// CountChanges uses local times as positions in the change log.
+func (s *fakeStore) CountChanges(ctx context.Context, since storage.Position, limit int) (changes storage.CountChanges, err error) {
+	results, err := s.query(ctx, storage.Follower, "")
+	if err != nil {
+		return changes, err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for video, commits := range s.commits {
+		for _, c := range commits {
+			switch position := (storage.Position{c.at.UnixNano()}); {
+			case since.Covers(position) || !results[0].Position.Covers(position):
+			case c.shard == nil:
+				changes.Reload = append(changes.Reload, video)
+			default:
+				changes.Shards = append(changes.Shards, storage.VideoShard{Video: video, CounterShard: *c.shard})
+			}
+		}
+	}
+
+	changes.Snapshot = results[0]
+	changes.Changes = s.otherChanges + int64(len(changes.Shards))
+	changes.Complete = changes.Changes <= int64(limit)
+	if !changes.Complete {
+		changes.Shards = nil
+	}
+	return changes, nil
+}
+
+func (s *fakeStore) query(ctx context.Context, from storage.Source, videos ...storage.VideoID) ([]storage.CountShards, error) {
+	s.mu.Lock()
 	if s.followerLag == noFollower {
 		from = storage.Primary
 	}
@@ -176,6 +219,7 @@ func (s *fakeStore) snapshot(server storage.Source, video storage.VideoID) stora
 	result := storage.CountShards{
 		AsOf: snapshotTime.Add(-s.projectionLag), ProjectionLag: s.projectionLag,
 		Source: server, Video: storage.VideoActive, Identity: s.identity,
+		Position: storage.Position{until.Add(-s.projectionLag).UnixNano()},
 	}
 	shards := map[storage.Slot]storage.CounterShard{}
 	for _, c := range s.commits[video] {

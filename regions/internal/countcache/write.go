@@ -7,6 +7,26 @@ import (
 	"likewise/storage"
 )
 
+// Has reports whether the cached counts of a video are fresh enough for the reply to a write.
+func (c *Cache) Has(video storage.VideoID) bool {
+	return c.answerFromCache(c.newRequest(Freshness{}), c.peek(video)) != ""
+}
+
+// Prefetch starts a background load of a video, unless the cached counts are at most Config.MaxAge old.
+func (c *Cache) Prefetch(video storage.VideoID) {
+	req := c.newRequest(Freshness{})
+	e := c.entry(video)
+	if req.isMetBy(e.view()) {
+		return
+	}
+
+	first, _ := c.chooseSources(req)
+	if !first.down.Load() {
+		c.load(first, e)
+	}
+	c.probe(first, e)
+}
+
 // ApplyWrite pushes the counter shard of a committed write into the video's cached counts. It
 // starts no load, and adds no video to the cache.
 func (c *Cache) ApplyWrite(video storage.VideoID, write storage.Result) {
@@ -58,7 +78,7 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 	}
 }
 
-// readForWrite reads a video like Get, but starts no refresh and does not wait for the projection.
+// readForWrite reads a video like Get, but ignores expiry, starts no polls, and does not wait for the projection.
 // ok is false unless the read has counts from the database that committed the write.
 func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write storage.Result, f Freshness) (r read, ok bool) {
 	req := c.newRequest(f)
@@ -72,8 +92,8 @@ func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write s
 		r = reads[0]
 	}
 
-	_, err := c.reply(req, &r, c.clock.Now())
-	return r, err == nil && r.entry.identity == write.Identity
+	c.recordReads(req, r)
+	return r, r.result().Err == nil && r.entry.identity == write.Identity
 }
 
 // Invalidate tells the cache that this node changed a video's state (for example, deleted the video) at committedAt.
@@ -86,6 +106,7 @@ func (c *Cache) Invalidate(video storage.VideoID, committedAt time.Time) {
 	c.clock.Observe(committedAt)
 
 	e := c.entry(video)
+	e.stopFollowing()
 	e.invalidate()
 	c.load(c.primary, e)
 }

@@ -20,6 +20,10 @@ const (
 	Pushes   = true // a load does not remove a cached shard that is newer than the load's snapshot
 	Removals = true // an older load does not restore a shard that a newer load removed
 	Newest   = true // only the load with the newest snapshot sets the as-of time and the video's state
+
+	LoadCovers = true // an entry follows the change log only if its load includes all changes that earlier polls have read
+	PollCovers = true // the cache ignores a poll that is behind the previous poll
+	PollEpoch  = true // all entries stop following the change log when a poll has missed changes
 )
 
 // Guards of the HTTP servers.

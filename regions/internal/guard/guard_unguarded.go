@@ -20,6 +20,10 @@ var (
 	Removals = guard.InForce("removals")
 	Newest   = guard.InForce("newest")
 
+	LoadCovers = guard.InForce("load-covers")
+	PollCovers = guard.InForce("poll-covers")
+	PollEpoch  = guard.InForce("poll-epoch")
+
 	SmallErrors = guard.InForce("small-errors")
 	Parting     = guard.InForce("parting")
 	OpsOnly     = guard.InForce("ops-only")

@@ -37,8 +37,6 @@ type Call struct {
 	// Counted is set by Observer.Observe when it records the call in the metrics. Package gateway records only
 	// the requests for which Counted is false, so that no request is counted twice.
 	Counted bool
-	// SkipRefresh is true if the client's rate limit forbids this call to reload cached counts from the database.
-	SkipRefresh bool
 	// Guest is true for a read by a visitor, or by a client without a valid token.
 	Guest bool
 
