@@ -81,9 +81,20 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
 	b.requireStatesLoggedOnce(t)
 
+	_, err = b.CountChanges(t.Context(), nil, 0)
+	require.Error(t, err)
+	require.Empty(t, e.readAt(0, "sequence_number"), "a poll would block, so the store sends none")
+
 	e.Thaw()
 	awaitFollowerCount(t, b.Store, "cat", cut)
 	b.awaitState(t, counts.FollowerUp)
+}
+
+// R42
+func TestCockroachCountChanges(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t, func(o *fakecockroach.Options) { o.Staleness = time.Millisecond })
+	testCountChanges(t, e.open(t), e.direct)
 }
 
 // awaitFollowerCounts retries until the follower returns the counts. On a busy machine the follower's health check can

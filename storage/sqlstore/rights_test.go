@@ -93,7 +93,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	require.NoError(t, err)
 	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
-	_, err = store.CountShards(t.Context(), storage.Follower, "cat")
+	_, err = store.CountChanges(t.Context(), nil, 0) // reads every table that a read of counts needs
 	require.NotEqual(t, "42501", sqldb.SQLState(err), "a follower read may fail on a primary, but not for a missing right")
 	_, err = store.Recount(t.Context(), "cat")
 	require.NoError(t, err)

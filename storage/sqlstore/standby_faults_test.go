@@ -60,6 +60,8 @@ func (b standbyFixture) requireRejects(t *testing.T, state counts.FollowerState)
 	var refused *counts.FollowerError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, state, refused.State)
+	_, err = b.CountChanges(t.Context(), nil, 0)
+	require.ErrorAs(t, err, &refused)
 	strong, err := b.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err, "the primary still serves reads")
 	require.Equal(t, storage.Primary, strong.Source)

@@ -61,6 +61,13 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	require.Equal(t, storage.Primary, strong.Source)
 }
 
+// R42
+func TestCountChangesComeFromTheStandby(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	testCountChanges(t, openWithStandby(t, url, storagetest.SharedStandbyURL(t, url)), url)
+}
+
 // The store reads no counts from a standby of a different database.
 func TestStandbyOfWrongDatabaseIsRejected(t *testing.T) {
 	t.Parallel()
@@ -92,7 +99,10 @@ func TestStandbyOfWrongDatabaseIsRejected(t *testing.T) {
 func awaitFollowerError(t *testing.T, s *sqlstore.Store, want counts.FollowerState) {
 	t.Helper()
 	wait.Until(t, fmt.Sprintf("the follower is %s", want), func() bool {
-		_, err := s.CountShards(t.Context(), storage.Follower, "cat")
+		_, err := s.CountChanges(t.Context(), nil, 0)
+		require.Error(t, err)
+
+		_, err = s.CountShards(t.Context(), storage.Follower, "cat")
 		var refused *counts.FollowerError
 		require.ErrorAs(t, err, &refused)
 		return refused.State == want

@@ -41,6 +41,8 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	// 48,000 rows make the biggest video just large enough to be recounted with one query per slot, so that query is
 	// tested too.
 	db := newBigDatabase(t, storagetest.Size(48_000, 1_000_000))
+	start, err := db.store.CountChanges(t.Context(), nil, 0)
+	require.NoError(t, err)
 	db.write("sync")
 	db.read()
 	db.list()
@@ -48,6 +50,8 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	db.eraseAndImport()
 	db.sendRareStatements()
 	db.countAsynchronously()
+	db.ok(db.store.CountChanges(t.Context(), start.Snapshot.Position, 3*writesPerStep))
+	db.ok(db.store.CountChanges(t.Context(), make(storage.Position, len(start.Snapshot.Position)), 1)) // far too many changes
 	db.deleteOldRows()
 	db.send("transfer_find_swept", time.Time{}) // needs the cursors of the sweeper
 
@@ -291,6 +295,7 @@ func (db bigDatabase) sendRareStatements() {
 	follow := []any{[]string{"hot", "video-1"}, db.store.Identity()}
 	db.send("follow_many_counter_shards", follow[:len(db.declared["follow_many_counter_shards"].Parameters)]...)
 	db.runUntil(func(context.Context) {}, "beat_heartbeat")
+	db.send("follow_position")
 	db.send("follow_standby", db.store.Identity())
 	if storagetest.OnCockroachDB() {
 		storagetest.Exec(db, db.conn, "INSERT INTO moves (placement, slot, region) SELECT placement + 1, slot, region FROM placements")

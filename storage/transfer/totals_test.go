@@ -81,7 +81,14 @@ func TestExportCarriesMadeUpUsersAndStates(t *testing.T) {
 		require.Equal(t, 6, sum.Changed)
 		require.Zero(t, other.number(states), "after a dry run")
 
+		poll, err := other.store.CountChanges(t.Context(), nil, 0)
+		require.NoError(t, err)
 		require.Equal(t, Summary{Changed: 6}, other.load(file))
+		storagetest.AwaitSnapshot(t, other.store.DB)
+		poll, err = other.store.CountChanges(t.Context(), poll.Snapshot.Position, 6)
+		require.NoError(t, err)
+		require.ElementsMatch(t, []storage.VideoID{"closed", "gone"}, poll.Reload, "nodes learn of the imported states")
+
 		require.Equal(t, 2, other.number(states))
 		sum, _ = other.loadTotals(Importer{}, totals)
 		require.Equal(t, Summary{Unchanged: 3, Rejected: 1}, sum)
