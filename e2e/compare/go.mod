@@ -6,6 +6,7 @@ require (
 	github.com/golang-jwt/jwt/v5 v5.3.1 // signs and verifies the users' tokens
 	github.com/jackc/pgx/v5 v5.12.0 // the table service's database driver
 	github.com/redis/rueidis v1.0.80 // the Redis service's client, which pipelines concurrent calls
+	golang.org/x/sync v0.25.0 // errgroup
 	likewise v0.0.0 // starts PostgreSQL and child processes
 )
 
@@ -16,7 +17,6 @@ require (
 	github.com/jackc/puddle/v2 v2.2.3 // indirect
 	github.com/lib/pq v1.10.9 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect
-	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 )

@@ -24,25 +24,36 @@ type load struct {
 	kind        string // the argument of load.lua
 	connections int
 	flush       time.Duration // added to each flush of PostgreSQL's log, as on a network disk
+	withWrites  bool          // 500 writes a second run beside the load, and add to its CPU time
+	without     []string      // the services that skip the load
 }
+
+func (l load) isPage() bool { return l.kind != "hot" && l.kind != "spread" }
 
 func allLoads() []load {
 	const slowDisk = 2 * time.Millisecond
+	redis := []string{"redis"} // the slow disk is a setting of PostgreSQL
+
 	return []load{
-		{"writes to one video", "hot", 256, 0},
-		{"writes to all videos", "spread", 256, 0},
-		{"writes on one connection", "spread", 1, 0},
-		{"writes to one video, slow disk", "hot", 256, slowDisk},
-		{"writes to all videos, slow disk", "spread", 256, slowDisk},
-		{"writes on one connection, slow disk", "spread", 1, slowDisk},
-		{"public page", "public", 64, 0},
-		{"public page, gzip accepted", "gzip", 64, 0},
-		{"signed-in page", "signed-in", 64, 0},
+		{name: "writes to one video", kind: "hot", connections: 256},
+		{name: "writes to all videos", kind: "spread", connections: 256},
+		{name: "writes on one connection", kind: "spread", connections: 1},
+		{name: "writes to one video, slow disk", kind: "hot", connections: 256, flush: slowDisk, without: redis},
+		{name: "writes to all videos, slow disk", kind: "spread", connections: 256, flush: slowDisk, without: redis},
+		{name: "writes on one connection, slow disk", kind: "spread", connections: 1, flush: slowDisk, without: redis},
+		{name: "public page", kind: "public", connections: 64},
+		{name: "public page, gzip accepted", kind: "gzip", connections: 64, without: []string{"table", "redis"}}, // they never compress
+		{name: "signed-in page", kind: "signed-in", connections: 64, without: []string{"baseline"}},
+		{name: "signed-in page, strong", kind: "strong", connections: 64},
+		{name: "public page beside writes", kind: "public", connections: 64, withWrites: true},
+		{name: "signed-in page beside writes", kind: "signed-in", connections: 64, withWrites: true},
+		{name: "public page, large catalogue", kind: "large", connections: 64}, // last, because it evicts the other loads' videos
 	}
 }
 
 type options struct {
 	likewise string
+	baseline string
 	rounds   int
 	duration time.Duration
 	loads    *regexp.Regexp
@@ -52,8 +63,9 @@ type options struct {
 func main() {
 	o := options{loads: regexp.MustCompile("")}
 	flag.StringVar(&o.likewise, "likewise", "", "absolute path of the likewise binary")
-	flag.IntVar(&o.rounds, "rounds", 5, "number of rounds for each load")
-	flag.DurationVar(&o.duration, "duration", 4*time.Second, "time for each service in a round, in whole seconds")
+	flag.StringVar(&o.baseline, "baseline", "", "absolute path of another likewise binary to compare with")
+	flag.IntVar(&o.rounds, "rounds", 7, "number of rounds for each load")
+	flag.DurationVar(&o.duration, "duration", 2*time.Second, "time for each service in a round, in whole seconds")
 	flag.TextVar(o.loads, "loads", o.loads, "regular expression that selects loads by name")
 	flag.StringVar(&o.profiles, "profiles", "", "absolute path of a folder for a CPU profile of Likewise under each load")
 	serve := flag.String("serve", "", "internal: run the service table or redis, with the arguments ADDRESS DATABASE")
@@ -122,16 +134,21 @@ func (b *bench) compareLoad(ctx context.Context, l load, targets []*target) erro
 		return err
 	}
 
-	// The slow disk is a setting of PostgreSQL, so it would not affect Redis.
-	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return l.flush > 0 && t.name == "redis" })
+	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return slices.Contains(l.without, t.name) })
 	for _, t := range targets {
 		if err := b.warmUp(ctx, t, l); err != nil {
 			return err
 		}
+
+		// The tables grow faster than autovacuum analyzes them. With old statistics, the table service would scan its tables.
+		if t.databaseName != "" {
+			if err := b.postgres.Exec(ctx, t.databaseName, "VACUUM ANALYZE"); err != nil {
+				return err
+			}
+		}
 	}
 
-	// The tables grow faster than autovacuum analyzes them. With old statistics, the table service would scan its tables.
-	if err := errors.Join(b.postgres.Exec(ctx, "own", "VACUUM ANALYZE"), b.postgres.Exec(ctx, "likewise", "VACUUM ANALYZE")); err != nil {
+	if err := readVideos(ctx, targets, l, videos); err != nil {
 		return err
 	}
 
@@ -139,6 +156,11 @@ func (b *bench) compareLoad(ctx context.Context, l load, targets []*target) erro
 	order := slices.Clone(targets)
 	for range b.rounds {
 		for _, t := range order {
+			// A node without readers stops following the change log, so each node gets one page in every turn.
+			if err := readVideos(ctx, targets, l, 1); err != nil {
+				return err
+			}
+
 			r, err := b.measure(ctx, t, l, b.duration)
 			if err != nil {
 				return err
@@ -174,6 +196,10 @@ func report(l load, t *target, runs, likewise []run) {
 	if t.name != "likewise" {
 		ratios := sorted(func(i int) float64 { return likewise[i].rate() / runs[i].rate() })
 		fmt.Fprintf(os.Stdout, "  %.2f (%.2f to %.2f)", ratios[middle], ratios[0], ratios[len(ratios)-1])
+	}
+	if t.name == "baseline" {
+		ratios := sorted(func(i int) float64 { return likewise[i].cpuPerCall() / runs[i].cpuPerCall() })
+		fmt.Fprintf(os.Stdout, "; Likewise's CPU ÷ this CPU: %.2f", ratios[middle])
 	}
 	fmt.Fprintln(os.Stdout)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"likewise/deploy/local/process"
 )
 
@@ -27,11 +29,38 @@ type run struct {
 
 func (r run) rate() float64 { return r.Calls / r.Micros * 1e6 }
 
-// measure sends a load to a service for the given time.
-func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
+func (r run) cpuPerCall() float64 { return (r.serverCPU + r.databaseCPU) / r.Calls }
+
+// measure sends a load to a service for the given time, and records the CPU time that the load takes.
+func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (run, error) {
+	if t.name == "baseline" && l.kind == "signed-in" {
+		l.kind = "strong" // the baseline may not know allowStaleOwnReaction
+	}
+
 	serverBefore := cpuTime(t.servers...)
 	databaseBefore := cpuTime(t.database)
 
+	var writer errgroup.Group
+	if l.withWrites {
+		writer.Go(func() error {
+			writes, err := b.runWrk(ctx, t, load{kind: "paced", connections: 128}, duration)
+			if writes.rate() < 450 {
+				fmt.Fprintf(os.Stderr, "%s finished only %.0f of 500 writes a second\n", t.name, writes.rate())
+			}
+			return err
+		})
+	}
+
+	r, err := b.runWrk(ctx, t, l, duration)
+	err = errors.Join(err, writer.Wait())
+
+	r.serverCPU = cpuTime(t.servers...) - serverBefore
+	r.databaseCPU = cpuTime(t.database) - databaseBefore
+	return r, err
+}
+
+// runWrk runs the load generator once. It returns an error if any call fails.
+func (b *bench) runWrk(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
 	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections),
 		"--duration", fmt.Sprint(int(duration.Seconds())), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
 		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(time.Now().Nanosecond())).CombinedOutput()
@@ -45,17 +74,42 @@ func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Du
 		return r, fmt.Errorf("%s failed %.0f of %.0f calls", t.name, r.Failed, r.Calls)
 	}
 
-	r.serverCPU = cpuTime(t.servers...) - serverBefore
-	r.databaseCPU = cpuTime(t.database) - databaseBefore
 	return r, nil
+}
+
+// readVideos reads at least the first count videos from each Likewise node, unless the load consists of writes.
+// The other services have no cache to fill.
+func readVideos(ctx context.Context, targets []*target, l load, count int) error {
+	const pageSize = 100
+
+	var readers errgroup.Group
+	readers.SetLimit(8)
+
+	for first := 1; first <= count; first += pageSize {
+		query := url.Values{}
+		for i := range pageSize {
+			query.Add("videoIds", fmt.Sprint("video-", first+i))
+		}
+
+		for _, t := range targets {
+			if t.opsAddr != "" && l.isPage() {
+				readers.Go(func() error {
+					_, err := call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?"+query.Encode(), "", "")
+					return err
+				})
+			}
+		}
+	}
+
+	return readers.Wait()
 }
 
 // warmUp fills a service's caches and pools. With -profiles, it then profiles Likewise in a run that is not reported.
 func (b *bench) warmUp(ctx context.Context, t *target, l load) error {
-	if _, err := b.measure(ctx, t, l, 2*time.Second); err != nil {
+	if _, err := b.measure(ctx, t, l, time.Second); err != nil {
 		return err
 	}
-	if b.profiles == "" || t.opsAddr == "" {
+	if b.profiles == "" || t.name != "likewise" {
 		return nil
 	}
 
@@ -120,8 +174,8 @@ func (b *bench) verify(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 
-		if t.name == "likewise" {
-			err = b.postgres.Exec(ctx, "likewise", recountLikewise)
+		if t.opsAddr != "" {
+			err = b.postgres.Exec(ctx, t.databaseName, recountLikewise)
 		} else {
 			_, err = call(ctx, http.MethodGet, t.addr+"/verify", "", "")
 		}

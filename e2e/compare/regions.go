@@ -31,7 +31,7 @@ func (b *bench) measureRegions(ctx context.Context, l load) (err error) {
 	defer func() { err = errors.Join(err, regions.Close(context.WithoutCancel(ctx))) }()
 
 	first := regions.Nodes()[0]
-	likewise := &target{name: "likewise", addr: first.Addr(), opsAddr: first.OpsAddr(), database: b.postgres.Pid()}
+	likewise := &target{name: "likewise", addr: first.Addr(), opsAddr: first.OpsAddr(), database: b.postgres.Pid(), databaseName: database}
 	for _, node := range regions.Nodes() {
 		likewise.servers = append(likewise.servers, node.Pid())
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 
 const (
 	users  = 50_000
+	videos = 100_000 // as in load.lua; the count cache holds this many by default
 	secret = "a secret that only this benchmark uses"
 )
 
@@ -45,6 +47,8 @@ type target struct {
 	opsAddr  string // empty unless the service is Likewise
 	servers  []int  // the process IDs of the service
 	database int    // the process ID of the database
+
+	databaseName string // in PostgreSQL; empty for Redis
 }
 
 // start starts the databases and the services. The caller must call close, also after an error.
@@ -58,14 +62,14 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	var addrs [5]string
+	var addrs [7]string
 	for i := range addrs {
 		if addrs[i], err = loopback.FreeAddr(ctx, loopback.Host()); err != nil {
 			return err
 		}
 	}
 
-	redisAddr := addrs[3]
+	redisAddr := addrs[6]
 	host, port, _ := net.SplitHostPort(redisAddr)
 	redis, err := b.startChild(ctx, redisAddr, "redis-server", "--bind", host, "--port", port, "--protected-mode", "no",
 		"--dir", b.dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
@@ -73,31 +77,39 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	err = errors.Join(b.writeLoadFiles(), b.postgres.CreateDatabase(ctx, "likewise"), b.postgres.CreateDatabase(ctx, "own"))
-	if err != nil {
-		return err
-	}
-
 	b.targets = []*target{
-		{name: "likewise", addr: addrs[0], opsAddr: addrs[4], database: b.postgres.Pid()},
-		{name: "table", addr: addrs[1], database: b.postgres.Pid()},
-		{name: "redis", addr: addrs[2], database: redis},
+		{name: "likewise", addr: addrs[0], opsAddr: addrs[1], database: b.postgres.Pid(), databaseName: "likewise"},
+		{name: "baseline", addr: addrs[2], opsAddr: addrs[3], database: b.postgres.Pid(), databaseName: "baseline"},
+		{name: "table", addr: addrs[4], database: b.postgres.Pid(), databaseName: "own"},
+		{name: "redis", addr: addrs[5], database: redis},
+	}
+	if b.baseline == "" {
+		b.targets = slices.Delete(b.targets, 1, 2)
 	}
 
-	const self = "/proc/self/exe"
-	for i, command := range [][]string{
-		{b.likewise, "serve", "--region", "eu", "--listen", addrs[0], "--ops-listen", addrs[4], "--database-url", b.postgres.URL("likewise")},
-		{self, "-serve", "table", addrs[1], b.postgres.URL("own")},
-		{self, "-serve", "redis", addrs[2], redisAddr},
-	} {
-		pid, err := b.startChild(ctx, addrs[i], command...)
+	for _, t := range b.targets {
+		database := redisAddr
+		if t.databaseName != "" {
+			if err := b.postgres.CreateDatabase(ctx, t.databaseName); err != nil {
+				return err
+			}
+			database = b.postgres.URL(t.databaseName)
+		}
+
+		command := []string{"/proc/self/exe", "-serve", t.name, t.addr, database}
+		if t.opsAddr != "" {
+			binary := map[string]string{"likewise": b.likewise, "baseline": b.baseline}[t.name]
+			command = []string{binary, "serve", "--region", "eu", "--listen", t.addr, "--ops-listen", t.opsAddr, "--database-url", database}
+		}
+
+		pid, err := b.startChild(ctx, t.addr, command...)
 		if err != nil {
 			return err
 		}
-		b.targets[i].servers = []int{pid}
+		t.servers = []int{pid}
 	}
 
-	return nil
+	return b.writeLoadFiles()
 }
 
 // startChild starts a program, waits until it accepts connections at addr, and returns its process ID.
