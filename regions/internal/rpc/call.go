@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// MinCompress is the smallest reply, in bytes, that a server compresses. For a smaller reply,
-// gzip costs more time than it saves.
+// MinCompress is the smallest reply, in bytes, that a server compresses. A smaller reply fits
+// in one packet together with its headers, so gzip would cost CPU time and save no packet.
 const MinCompress = 1024
 
 // Call is one RPC in progress, in any protocol. Only the goroutine that serves the request may use it.
