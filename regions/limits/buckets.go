@@ -41,7 +41,7 @@ func newBuckets(size int, period time.Duration) *buckets {
 // Without mu, an older time could arrive after a newer one, and rate.Limiter would refill twice for the time between.
 type bucket struct {
 	mu     sync.Mutex
-	tokens *rate.Limiter
+	tokens rate.Limiter
 }
 
 func (b *bucket) take(n int, refill rate.Limit) bool {
@@ -104,7 +104,7 @@ func (b *buckets) bucketOf(client string) *bucket {
 	hash := maphash.String(b.seed, client)
 	found, ok := b.byClient.GetIfPresent(hash)
 	if !ok {
-		found, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
+		found, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: *rate.NewLimiter(b.refill, b.size)})
 	}
 	return found
 }

@@ -43,6 +43,10 @@ func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 type jsonWriter struct {
 	buf []byte
 	err error
+
+	// The videos of a page mostly share one as-of, so the writer remembers the last time and its text.
+	lastTime *timestamppb.Timestamp
+	lastText []byte
 }
 
 func (w *jsonWriter) setReply(m *likewisev1.SetReactionResponse) {
@@ -169,6 +173,12 @@ func (w *jsonWriter) time(prefix string, t *timestamppb.Timestamp) {
 	}
 
 	w.raw(prefix, `"`)
+	if last := w.lastTime; last != nil && last.GetSeconds() == t.GetSeconds() && last.GetNanos() == t.GetNanos() {
+		w.buf = append(w.buf, w.lastText...)
+		return
+	}
+
+	start := len(w.buf)
 	w.buf = time.Unix(t.GetSeconds(), 0).UTC().AppendFormat(w.buf, time.RFC3339)
 
 	if nanos := int64(t.GetNanos()); nanos > 0 {
@@ -182,4 +192,7 @@ func (w *jsonWriter) time(prefix string, t *timestamppb.Timestamp) {
 		w.buf[point] = '.'
 	}
 	w.raw(`"`, "")
+
+	w.lastTime = t
+	w.lastText = w.buf[start:]
 }

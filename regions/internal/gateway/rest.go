@@ -203,6 +203,10 @@ func setPathField(message protoreflect.Message, field protoreflect.FieldDescript
 
 // decodeQuery stores the parameters of a URL's query in the fields of message.
 func (rt *restRoute) decodeQuery(query string, message protoreflect.Message) error {
+	if page, ok := message.Interface().(*likewisev1.BatchGetCountsRequest); ok {
+		page.VideoIds = make([]string, 0, min(strings.Count(query, "="), rpc.MaxBatch))
+	}
+
 	var seen []protoreflect.FieldDescriptor
 	for parameter := range strings.SplitSeq(query, "&") {
 		if parameter == "" {
@@ -249,6 +253,8 @@ func setQueryField(message protoreflect.Message, field protoreflect.FieldDescrip
 		page.VideoIds = append(page.VideoIds, value)
 	case field.Kind() == protoreflect.BoolKind && (value == "true" || value == "false"):
 		message.Set(field, protoreflect.ValueOfBool(value == "true"))
+	case field.Kind() == protoreflect.StringKind && !field.IsList():
+		message.Set(field, protoreflect.ValueOfString(strings.Clone(value))) // a stored value must not keep the whole URL in memory
 	default: // protobuf's JSON format accepts numbers, enums and durations as strings
 		object, _ := json.Marshal(map[string]string{field.JSONName(): value}) // strings cannot fail
 		parsed := message.New()
