@@ -14,8 +14,8 @@ const (
 	idleAfter = 10 * time.Second
 	// maxPollChanges limits the changes that one poll reads. After a longer backlog, all entries are loaded again.
 	maxPollChanges = 10_000
-	// maxChangeRate is the number of changes per second above which reading them costs more than the loads that it
-	// saves: see deploy/docs/count-cache.md. The polls then only measure the rate, until it is below half of maxChangeRate.
+	// maxChangeRate is the number of changes per second at which polls cost as much as loading about 100 pages a second:
+	// see deploy/docs/count-cache.md. Above it, polls only measure the rate, until the rate is below half of maxChangeRate.
 	maxChangeRate = 5000
 	// rateWindow is the time over which the rate of changes is averaged, so that a short burst does not empty the cache.
 	rateWindow = 2 * time.Second

@@ -53,7 +53,7 @@ func TestAfterWriteIncludesWrite(t *testing.T) {
 		advance(10 * time.Second)
 		write := f.db.like("v")
 		require.EqualValues(t, 2, f.afterWrite(write).Likes)
-		for range 8 { // no later follower load removes the write
+		for range 10 { // no later follower load removes the write
 			advance(200 * ms)
 			require.EqualValues(t, 2, f.get(Freshness{}).Likes)
 		}
