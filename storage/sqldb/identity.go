@@ -15,7 +15,8 @@ import (
 //
 // On PostgreSQL it combines three values. The server's start time changes with a physical restore, a failover or an
 // upgrade. The filenode of the table counter_shards changes with a logical restore. The database's OID changes when
-// a copy made by CREATE DATABASE replaces the database.
+// a copy made by CREATE DATABASE replaces the database. The table's file path contains the OID and the filenode.
+// Every write reads the identity, and reading the path costs less than a query of pg_database.
 //
 // On CockroachDB it is the id of the table counter_shards, because RESTORE gives each table a new id.
 func (s Scope) Identity() string {
@@ -27,9 +28,7 @@ func (s Scope) Identity() string {
 		return table + "::REGCLASS::INT8::TEXT"
 	}
 
-	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
-		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
-		"pg_relation_filenode(to_regclass(" + table + ")))"
+	return "concat(extract(epoch FROM pg_postmaster_start_time()), ':', pg_relation_filepath(to_regclass(" + table + ")))"
 }
 
 // Identity returns the last seen identity of the database, which changes whenever the database may have lost

@@ -121,7 +121,7 @@ func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done 
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.next) }),
 		sqldb.Column(changes, func(c Change) int64 { return c.version }),
 		sqldb.Column(changes, func(c Change) int64 { return int64(c.counterSlot) }),
-		att.ID,
+		pgtype.UUID{Bytes: att.ID, Valid: true}, // pgx would format a uuid.UUID as text, and parse the text again
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.cause) }),
 	).Exec(onSuccess(done))
 

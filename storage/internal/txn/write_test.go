@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -166,7 +167,7 @@ func TestBatchArgumentsMatchParameterTypes(t *testing.T) {
 
 func typeOf(argument any) string {
 	switch argument.(type) {
-	case uuid.UUID:
+	case pgtype.UUID:
 		return "UUID"
 	case [][]byte:
 		return "BYTEA[]"
