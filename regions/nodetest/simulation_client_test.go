@@ -73,6 +73,20 @@ func (c *simClient) step(r simRand) {
 	}
 }
 
+// browse reads the counts of a quiet video, and sometimes likes the video instead. If a node's cache misses such a
+// like, the count stays wrong: these reads force no load, and a later write rarely pushes the same counter shard.
+func (c *simClient) browse(r simRand) {
+	const timeout = 300 * time.Millisecond
+	stub := pick(r, c.stubs...)
+	key := workload.Key{Video: storage.VideoID(fmt.Sprint("quiet-", r.IntN(6))), User: pick(r, simUsers...)}
+
+	if r.percent(20) {
+		c.send(stub, timeout, workload.Op{Kind: workload.Set, Key: key, Desired: storage.Like})
+	} else {
+		c.readCounts(stub, timeout, workload.CountRead{Video: key.Video})
+	}
+}
+
 func (c *simClient) randomWrite(r simRand, key workload.Key) workload.Op {
 	op := workload.Op{Kind: workload.Set, Key: key, Desired: pick(r, storage.Like, storage.Like, storage.Dislike, storage.None)}
 	if c.writes++; r.percent(65) {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -66,10 +67,28 @@ func (s *simulation) restartNode(r simRand) {
 	}
 }
 
+// restoreEmptyBackup lets all nodes cache a like that no client has sent, and then restores a backup without that like.
+// If a later count still includes the like, the checkers report a write that no client has sent.
+func (s *simulation) restoreEmptyBackup(db *testkit.Database) {
+	db.Set(storage.Set{Video: "cat", User: "lost", Desired: storage.Like})
+
+	client := s.newClient(simClients)
+	for _, stub := range client.stubs {
+		client.readCounts(stub, time.Minute, workload.CountRead{Video: "cat"})
+	}
+	time.Sleep(2 * time.Second) // the polls reach the like
+
+	db.DropCounts()
+	s.countReads = nil
+	for _, n := range s.nodes {
+		n.store.Restored.Store(true)
+	}
+}
+
 // injectStoreFault disturbs the stores of one to three nodes, and returns when the faults have ended.
 func (s *simulation) injectStoreFault(r simRand) {
 	for _, i := range r.Perm(len(s.nodes))[:1+r.IntN(len(s.nodes))] {
-		s.nodes[i].store.setFault(pick(r, storeStalled, storeAmbiguous, storeDown, storeOverloaded, storeLagging))
+		s.nodes[i].store.setFault(pick(r, storeStalled, storeAmbiguous, storeDown, storeOverloaded, storeLagging, storeTrimmed, storeRepaired))
 	}
 	time.Sleep(faultDuration(r))
 	for _, n := range s.nodes {
@@ -86,6 +105,8 @@ const (
 	storeDown                  // each call to the primary fails without effect
 	storeOverloaded            // admission control rejects each write
 	storeLagging               // the follower falls three seconds behind
+	storeTrimmed               // retention deletes each change before the node's poll reads it
+	storeRepaired              // a poll reports each new count as a repair: it names the video, but returns no counter shard
 )
 
 // simStore adds random delays and a fault to a fake store.
@@ -104,10 +125,11 @@ func newSimStore(db *testkit.Database, r simRand) *simStore {
 	s.DB = db
 	s.Clock.Observe(testkit.DatabaseTime())
 	s.BeforeGet, s.BeforeCount, s.AfterCount = s.reachPrimary, s.reachPrimary, s.reachPrimary
+	s.ProjectionLag = pick(r, 0, 0, 150*time.Millisecond) // a lag means asynchronous counting
 	s.Follower = &testkit.Follower{
 		Lag: r.between(time.Millisecond, time.Second), Heartbeat: 100 * time.Millisecond,
 		BeforeCount: func(context.Context) error {
-			s.networkDelay()
+			s.reachFollower()
 			return nil
 		},
 	}
@@ -119,10 +141,6 @@ func (s *simStore) setFault(fault storeFault) {
 	defer s.mu.Unlock()
 	close(s.faultEnded)
 	s.fault, s.faultBegan, s.faultEnded = fault, time.Now(), make(chan struct{})
-	s.Follower.ExtraLag.Store(0)
-	if fault == storeLagging {
-		s.Follower.ExtraLag.Store(int64(3 * time.Second))
-	}
 }
 
 // outage returns how long the database has been down.
@@ -162,6 +180,39 @@ func (s *simStore) reachPrimary(context.Context) error {
 	return nil
 }
 
+// reachFollower adds a network delay, and chooses the standby for one query. The follower's address leads to two
+// standbys, one of which lags 700 ms more.
+func (s *simStore) reachFollower() {
+	var lag time.Duration
+	if fault, _ := s.networkDelay(); fault == storeLagging {
+		lag = 3 * time.Second
+	} else if s.coinFlip() {
+		lag = 700 * time.Millisecond
+	}
+
+	s.Follower.ExtraLag.Store(int64(lag))
+}
+
+// CountChanges polls a standby, with a random network delay before and after the snapshot.
+func (s *simStore) CountChanges(ctx context.Context, since storage.Position, limit int) (storage.CountChanges, error) {
+	s.reachFollower()
+	changes, err := s.Store.CountChanges(ctx, since, limit)
+	fault, _ := s.networkDelay()
+
+	if fault == storeTrimmed && changes.Changes > 0 {
+		changes.Complete = false
+		changes.Shards = nil
+	}
+	if fault == storeRepaired {
+		for _, shard := range changes.Shards {
+			changes.Reload = append(changes.Reload, shard.Video)
+		}
+		changes.Shards = nil
+	}
+
+	return changes, err
+}
+
 // Set commits a write, with a random network delay before and after the commit. The store's current fault can reject
 // the write, delay it, or hide its outcome.
 func (s *simStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
@@ -177,7 +228,7 @@ func (s *simStore) Set(ctx context.Context, set storage.Set) (storage.Result, er
 		return storage.Result{}, storage.ErrOutcomeUnknown
 	case storeStalled:
 		<-ended
-	case storeHealthy, storeLagging:
+	case storeHealthy, storeLagging, storeTrimmed, storeRepaired:
 	}
 	defer s.networkDelay()
 	return s.Store.Set(ctx, set)

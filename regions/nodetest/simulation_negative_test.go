@@ -14,7 +14,10 @@ import (
 func TestWithoutGuardsSimulationFindsViolation(t *testing.T) {
 	const maxSeeds = 200
 	peers := peersConfig(t, testkit.NewCA(t))
-	for name, enabled := range map[string]*bool{"repeat-key": &guard.RepeatKey, "doubt": &guard.Doubt, "rev": &guard.Rev} {
+	for name, enabled := range map[string]*bool{
+		"repeat-key": &guard.RepeatKey, "doubt": &guard.Doubt, "rev": &guard.Rev,
+		"load-covers": &guard.LoadCovers, "poll-covers": &guard.PollCovers, "poll-epoch": &guard.PollEpoch,
+	} {
 		t.Run(name, func(t *testing.T) {
 			*enabled = false
 			defer func() { *enabled = true }()

@@ -142,6 +142,7 @@ func startSimulation(t *testing.T, seed uint64, peers *regions.PeersConfig) *sim
 	for _, user := range simUsers {
 		s.tokens[user] = mint(t, user)
 	}
+	s.restoreEmptyBackup(db)
 	return s
 }
 
@@ -182,6 +183,7 @@ func (s *simulation) run() {
 	for id := range simClients {
 		repeat(s.newClient(id).step, 300*time.Millisecond)
 	}
+	repeat(s.newClient(simClients+1).browse, 20*time.Millisecond)
 	repeat(s.injectNetworkFault, time.Second)
 	repeat(s.injectStoreFault, 2*time.Second)
 	for random := s.seeds.fork(); storage.Sleep(ctx, random.between(time.Second, 2*simDuration)); {

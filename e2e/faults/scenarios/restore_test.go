@@ -5,7 +5,9 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/internal/runner"
@@ -61,8 +63,10 @@ func (p *probe) addLikes(n int, total int64) {
 	p.awaitExactLikes(total)
 }
 
+// awaitExactLikes waits until each node returns counts with an as-of after this call. These counts must be exact.
 func (p *probe) awaitExactLikes(likes int64) {
+	since := time.Now() // the primary runs on this machine, so it has the same clock
 	p.awaitCounts(databaseRecovery, p.s.Nodes(), fmt.Sprintf("exactly %d likes", likes), func(c *likewisev1.Counts) bool {
-		return c.GetLikes() == likes
+		return c.GetAsOf().AsTime().After(since) && assert.Equal(p.s.T, likes, c.GetLikes())
 	})
 }

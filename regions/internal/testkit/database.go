@@ -232,6 +232,15 @@ func replay(log []commit, video storage.VideoID, loaded storage.CountShards) sto
 	return loaded
 }
 
+// DropCounts deletes all counter shards and the log, as the restore of an empty backup does. See [Store.Restored].
+func (db *Database) DropCounts() {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+
+	clear(db.shards)
+	db.log = nil
+}
+
 // logUntil returns the entries of the log up to a time. Their number is the position of a snapshot at that time.
 func (db *Database) logUntil(until time.Time) []commit {
 	db.mu.Lock()

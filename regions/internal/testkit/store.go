@@ -37,6 +37,7 @@ type Store struct {
 	ProjectionLag time.Duration // is reported with all counts, and subtracted from their as-of
 	Down          atomic.Bool   // fails count reads and polls of the primary with ErrDatabaseDown
 	PollsFail     atomic.Bool   // fails CountChanges, so that cached counts expire
+	Restored      atomic.Bool   // changes the database's identity
 
 	// Sets counts the calls that write reactions, and Gets the calls that read reactions. Counts counts the calls that
 	// read counts, and States the calls that set a video's state. A batch is one call. Polls are not counted.
@@ -72,8 +73,13 @@ func runHook(ctx context.Context, hook func(context.Context) error) error {
 	return hook(ctx)
 }
 
-// Identity returns "", because a Database is never restored from a backup.
-func (*Store) Identity() string { return "" }
+// Identity returns "" until a test sets Restored.
+func (s *Store) Identity() string {
+	if s.Restored.Load() {
+		return "restored"
+	}
+	return ""
+}
 
 // CountBatches returns the number of videos in each call of CountShardsOf.
 func (s *Store) CountBatches() []int {
@@ -105,6 +111,7 @@ func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error
 	}
 
 	result, err := s.DB.Write(set)
+	result.Identity = s.Identity()
 	if err == nil && s.AfterSet != nil {
 		if err := s.AfterSet(ctx, set); err != nil {
 			return storage.Result{}, err
@@ -223,7 +230,7 @@ func (s *Store) readFollower(ctx context.Context, videos []storage.VideoID) ([]s
 func (s *Store) snapshot(source storage.Source) (storage.CountShards, []commit) {
 	now := DatabaseTime()
 	counted := now.Add(-s.ProjectionLag)
-	snapshot := storage.CountShards{AsOf: counted, ProjectionLag: s.ProjectionLag, Source: storage.Primary}
+	snapshot := storage.CountShards{AsOf: counted, ProjectionLag: s.ProjectionLag, Source: storage.Primary, Identity: s.Identity()}
 
 	if source == storage.Follower && s.Follower != nil {
 		counted = counted.Add(-s.Follower.Lag - time.Duration(s.Follower.ExtraLag.Load()))
