@@ -12,13 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
 	"likewise/e2e/harness/testcluster"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -39,6 +42,16 @@ func BenchmarkWriteLatency(b *testing.B) {
 		}
 		reportWriteLatency(b, c)
 	})
+}
+
+// R37: BenchmarkPageLatency measures signed-in pages in a region that is 80 ms away from the primary.
+func BenchmarkPageLatency(b *testing.B) {
+	rtt := wan.Uniform(80 * time.Millisecond)
+	c := startWithPrimaryInEU(b, rtt, rtt)
+	api := c.Client(c.Node("us-1"))
+
+	b.Run("Strong", func(b *testing.B) { reportPageLatency(b, api, false) })
+	b.Run("OptedIn", func(b *testing.B) { reportPageLatency(b, api, true) })
 }
 
 // startWithPrimaryInEU starts two nodes in each of the regions eu, us and ap, on a PostgreSQL with fsync.
@@ -69,23 +82,71 @@ func startWithPrimaryInEU(b *testing.B, betweenNodes, toPrimary wan.RTT) *testcl
 	})
 }
 
-// reportWriteLatency sends likes at random times to random nodes, in an open loop. A like's latency counts from the
-// time at which the like was due, so a stall cannot hide the likes that it delays.
 func reportWriteLatency(b *testing.B, c *testcluster.Cluster) {
-	const perSecond, videos = 150, 1000
+	reportLatency(b, func(random *rand.Rand) func() error {
+		ctx := verify.WithToken(b.Context(), token(b, uniqueID("user")))
+		api := c.Client(c.Nodes()[random.IntN(len(c.Nodes()))])
+		req := &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", random.IntN(1000)), Reaction: like, IdempotencyKey: "key"}
+
+		return func() error {
+			_, err := api.SetReaction(ctx, req)
+			return err
+		}
+	})
+}
+
+// reportPageLatency reads pages of 20 out of 200 videos, for 500 users. With one page in ten, the user likes
+// the page's first video. If allowStale is true, each page has its user's latest consistency token.
+func reportPageLatency(b *testing.B, api likewisev1connect.ReactionServiceClient, allowStale bool) {
+	var latest [500]atomic.Pointer[likewisev1.SetReactionResponse]
+	var writes errgroup.Group
+
+	reportLatency(b, func(random *rand.Rand) func() error {
+		user := random.IntN(len(latest))
+		ctx := verify.WithToken(b.Context(), token(b, fmt.Sprint(b.Name(), user)))
+		req := &likewisev1.BatchGetCountsRequest{OwnReaction: true, AllowStaleOwnReaction: allowStale}
+		if req.GetAllowStaleOwnReaction() {
+			req.ConsistencyToken = latest[user].Load().GetConsistencyToken()
+		}
+		for range 20 {
+			req.VideoIds = append(req.VideoIds, fmt.Sprint("video-", random.IntN(200)))
+		}
+
+		if random.IntN(10) == 0 {
+			writes.Go(func() error {
+				reply, err := api.SetReaction(ctx, &likewisev1.SetReactionRequest{VideoId: req.GetVideoIds()[0], Reaction: like})
+				latest[user].Store(reply)
+				return err
+			})
+		}
+
+		return func() error {
+			reply, err := api.BatchGetCounts(ctx, req)
+			for _, outcome := range reply.GetOutcomes() {
+				assert.Nil(b, outcome.GetError())
+			}
+			return err
+		}
+	})
+	require.NoError(b, writes.Wait())
+}
+
+// reportLatency runs the calls that prepare returns at random times, in an open loop. A call's latency counts from the
+// time at which the call was due, so a stall cannot hide the calls that it delays.
+func reportLatency(b *testing.B, prepare func(*rand.Rand) (call func() error)) {
+	const perSecond = 150
 	const warmUp, measured = 4 * perSecond, 14 * perSecond
 	random := rand.New(rand.NewPCG(1, 1)) // every run gets the same load
 	latencies, due := make([]time.Duration, warmUp+measured), time.Now()
 	var calls sync.WaitGroup
 	var failed atomic.Int64
 	for i := range latencies {
-		ctx, api := verify.WithToken(b.Context(), token(b, uniqueID("user"))), c.Client(c.Nodes()[random.IntN(len(c.Nodes()))])
-		req := &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", random.IntN(videos)), Reaction: like, IdempotencyKey: "key"}
+		call := prepare(random)
 		due = due.Add(time.Duration(random.ExpFloat64() * float64(time.Second/perSecond)))
-		storage.Sleep(ctx, time.Until(due))
+		storage.Sleep(b.Context(), time.Until(due))
 		began := due
 		calls.Go(func() {
-			if _, err := api.SetReaction(ctx, req); err != nil {
+			if err := call(); err != nil {
 				failed.Add(1)
 				b.Log(err)
 			}

@@ -7,8 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"likewise/deploy/local/cluster"
 	"likewise/e2e/harness/apiclient"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/storagetest"
@@ -58,4 +62,43 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	body, _ := requireHTTP(t, http.StatusOK, ann, getCat)
 	require.Contains(t, body, "countsMayLackOwnReaction")
 	requireHTTP(t, http.StatusServiceUnavailable, ann, getCat+"&maxStaleness=3000s")
+	requireHTTP(t, http.StatusOK, ann, getCat+"&allowStaleOwnReaction=true&consistencyToken=AQEAAAAAAAAA") // from the year 4253
+}
+
+// R15: the node's cache and the primary have Ann's like, but the paused standby lacks it.
+func TestStalePageAgreesWithItsCountsAndIncludesToken(t *testing.T) {
+	t.Parallel()
+	url := storagetest.EmptyURL(t)
+	standby := storagetest.Standby(t)
+	c := testcluster.Start(t, cluster.Config{
+		Regions: []string{"eu"}, NodesPerRegion: 1, DatabaseURL: url,
+		FollowerURLOf: func(string) string { return storagetest.StandbyURL(t, standby, url) },
+		Args:          []string{"--counts-max-age", "60s"},
+	})
+	api := c.Client(c.Nodes()[0])
+	ctx := verify.WithToken(t.Context(), token(t, "ann"))
+
+	wait.Until(t, "the node reads the standby", func() bool {
+		reply, _ := api.GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: uniqueID("video")})
+		return reply.GetCounts().GetSource() == likewisev1.CountSource_FOLLOWER
+	})
+	require.NoError(t, standby.PauseReplay(ctx))
+	written, err := api.SetReaction(ctx, &likewisev1.SetReactionRequest{VideoId: "cat", Reaction: like})
+	require.NoError(t, err)
+
+	req := &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
+	requireShown := func(ownReaction likewisev1.Reaction, counts string) {
+		t.Helper()
+		reply, err := api.GetCounts(ctx, req)
+		require.NoError(t, err)
+		require.Equal(t, ownReaction, reply.GetOwnReaction().GetReaction())
+		require.Equal(t, counts, formatCounts(reply.GetCounts()))
+	}
+	requireShown(like, "1:0")
+
+	req.AllowStaleOwnReaction = true
+	requireShown(none, "0:0")
+
+	req.ConsistencyToken = written.GetConsistencyToken()
+	requireShown(like, "1:0")
 }

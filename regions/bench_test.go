@@ -18,8 +18,8 @@ func BenchmarkButton(b *testing.B) {
 		page += fmt.Sprint("&videoIds=video-", i)
 	}
 	noReactions := func(_ *Config, deps *Deps) {
-		deps.ReadOwn = func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time, _ storage.Source) ([]storage.Own, error) {
-			return make([]storage.Own, len(keys)), nil
+		deps.ReadOwn = func(_ context.Context, page storage.Page) ([]storage.Own, error) {
+			return make([]storage.Own, len(page.Keys)), nil
 		}
 	}
 	signedIn := http.Header{"Authorization": {"Bearer " + mintClaims(b, auth.Claims{Subject: "ann"})}, "Content-Type": {"application/json"}}

@@ -67,6 +67,22 @@ func (c *Clock) Now() time.Time {
 	return newer
 }
 
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// Earlier returns the earlier of two times.
+func Earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // SleepJitter sleeps for a random time between least and most, or until ctx ends. The jitter
 // desynchronizes callers that started together.
 func SleepJitter(ctx context.Context, least, most time.Duration) {

@@ -67,12 +67,36 @@ type CountShards struct {
 // state were read.
 func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLag) }
 
+// Page asks for a user's reactions to videos whose counts the caller has cached.
+type Page struct {
+	User UserID
+	Keys []Key
+	// Cached describes the cached counts of each key's video. An element is zero if the caller needs no counts.
+	Cached []CachedTimes
+	// FollowerAfter is the time after which a follower's snapshot is fresh enough. If it is zero, only the primary is read.
+	FollowerAfter time.Time
+	// AllowStale lets the reactions come from a follower that has passed both FollowerAfter and Token.
+	AllowStale bool
+	// Token is the commit time of a write that the reactions must include, or zero.
+	Token time.Time
+}
+
+// CachedTimes bounds the writes that cached counts include. Both times are on the database's clock.
+type CachedTimes struct {
+	// AsOf is the lower bound: the counts include every write acknowledged before AsOf.
+	AsOf time.Time
+	// ChangedAt is the upper bound: a follower's snapshot with a later time has every write that the counts include.
+	ChangedAt time.Time
+}
+
 // Own is a user's reaction to a video.
 type Own struct {
 	State
-	// Recent means that the reaction may be too new to be included in the video's cached counts.
+	// AsOf is the as-of that holds for both the reaction and the video's cached counts.
+	AsOf time.Time
+	// Recent means that the cached counts may include an earlier or a later reaction of the user, instead of this reaction.
 	Recent bool
-	// Counts holds the video's counts with this reaction included. It is set only for a recent reaction,
+	// Counts holds the video's counts with this reaction included. It is set only if Recent is true,
 	// and may be nil while the background job that updates counts is far behind.
 	Counts *Counts
 	// Source is where Counts was read.

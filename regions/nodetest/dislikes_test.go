@@ -81,7 +81,7 @@ func recordPublicCalls(t *testing.T, mode string, claims *auth.Claims, others st
 	t.Helper()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", cacheForOneSecond, withDislikes(mode), func(_ *Config, deps *Deps) {
-			deps.ReadOwn = func(context.Context, storage.UserID, []storage.Key, []time.Time, storage.Source) ([]storage.Own, error) {
+			deps.ReadOwn = func(context.Context, storage.Page) ([]storage.Own, error) {
 				return []storage.Own{{Counts: &storage.Counts{Tally: storage.Tally{Dislikes: int64(others)}, AsOf: time.Now()}}}, nil
 			}
 		})

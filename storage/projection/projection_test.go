@@ -123,7 +123,8 @@ func TestPageSearchKeepsItsMinimumInLargeStatement(t *testing.T) {
 	written := storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 
 	keys := slices.Repeat([]storage.Key{{Slot: slot, Video: "cat"}}, 1200)
-	own, err := db.store.GetWithCounts(t.Context(), "ann", keys, slices.Repeat([]time.Time{written.CommittedAt}, len(keys)), storage.Primary)
+	cached := slices.Repeat([]storage.CachedTimes{{AsOf: written.CommittedAt}}, len(keys))
+	own, err := db.store.GetWithCounts(t.Context(), storage.Page{User: "ann", Keys: keys, Cached: cached})
 	require.NoError(t, err)
 	require.NotNil(t, own[0].Counts)
 }

@@ -99,6 +99,9 @@ func (s Scope) AmongRows(key string) string {
 // AsOf returns the AS OF SYSTEM TIME clause of a follower read.
 func (s Scope) AsOf() string { return "AS OF SYSTEM TIME " + s.At }
 
+// Include renders another file of sql/, for use as a subquery.
+func (s Scope) Include(file string) (string, error) { return Render(Files, "sql/"+file, s) }
+
 // Statements renders the texts of the dialect's statements.
 func (s Scope) Statements() (Statements, error) {
 	texts := Statements{}

@@ -34,11 +34,6 @@ func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) err
 	return db.transact(ctx, db.Reads, db.SQL.Traits.Begin, do)
 }
 
-// ReadSnapshot is like Snapshot, but on the read-only connections that serve clients.
-func (db *DB) ReadSnapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Reads, db.SQL.Traits.BeginSnapshot, do)
-}
-
 func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, begin string, do func(context.Context, *Tx) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
@@ -109,7 +104,7 @@ func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
 }
 
 // Collect runs one statement in a transaction of its own, and returns its rows.
-// run is DB.Transact, DB.Snapshot, DB.Read or DB.ReadSnapshot.
+// run is DB.Transact, DB.Snapshot or DB.Read.
 func Collect[T any](
 	ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any,
 ) ([]T, error) {

@@ -3,7 +3,6 @@
 package sqlstore_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,15 +18,13 @@ import (
 	"likewise/storage/storagetest"
 )
 
-const followerSnapshot = "BEGIN READ ONLY AS OF SYSTEM TIME"
-
 // readsOf classifies the round trips whose SQL contains substring, skipping the first n round trips. It returns
-// "follower" for an AS OF SYSTEM TIME transaction, and "strong" for any other round trip.
+// "follower" for an AS OF SYSTEM TIME read, and "strong" for any other round trip.
 func (e *emulated) readsOf(n int, substring string) (kinds []string) {
 	for _, trip := range e.RoundTrips()[n:] {
 		switch {
 		case !strings.Contains(strings.Join(trip, ";"), substring):
-		case strings.HasPrefix(trip[0], followerSnapshot) && slices.Contains(trip, "COMMIT"):
+		case strings.Contains(trip[0], "AS OF SYSTEM TIME"):
 			kinds = append(kinds, "follower")
 		default:
 			kinds = append(kinds, "strong")
@@ -45,26 +42,41 @@ func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t
 	s := storagetest.Open(t, proxied)
 	reactedAt := requireSetAll(t, s, set("cat", "ann", storage.Like))[0].Result.CommittedAt
 	defer proxy.Arm(pgproxy.Delay(75 * time.Millisecond)).Heal()
-	requireTrips := func(asOf time.Time, source storage.Source, want ...string) {
+	requireTrips := func(page storage.Page, want ...string) {
 		t.Helper()
 		before := len(e.RoundTrips())
-		got, err := readPage(t.Context(), s, "ann", asOf, source)
+		got, err := readPage(t.Context(), s, page)
 		require.NoError(t, err)
 		require.Equal(t, storage.Like, got.Reaction)
 		require.Equal(t, want, e.readsOf(before, "reactions AS r"))
-		require.Len(t, e.readsOf(before, "counter_shards AS s"), len(want)-1)
+		require.Equal(t, got.Recent, len(e.readsOf(before, "counter_shards AS s")) > 0)
 	}
-	requireTrips(reactedAt.Add(time.Minute), storage.Follower, "strong")
-	requireTrips(reactedAt, storage.Follower, "strong", "follower")
-	requireTrips(reactedAt, storage.Primary, "strong", "strong")
+
+	settled := pageOf("ann", reactedAt.Add(time.Minute))
+	recent := pageOf("ann", reactedAt)
+	requireTrips(settled, "strong")
+	requireTrips(recent, "strong", "follower")
+
+	bounded := recent
+	bounded.FollowerAfter = time.Time{}
+	requireTrips(bounded, "strong", "strong")
+
+	settled.AllowStale = true
+	recent.AllowStale = true
+	requireTrips(settled, "follower")
+	requireTrips(recent, "follower", "follower")
+
+	settled.Token = reactedAt.Add(time.Hour)
+	requireTrips(settled, "follower", "strong")
+
 	e.Inject(fakecockroach.Rule{On: "counter_shards AS s", Do: fakecockroach.Fail("42P01")})
-	got, err := readPage(t.Context(), s, "ann", reactedAt, storage.Follower)
+	got, err := readPage(t.Context(), s, recent)
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, got.Source, "the primary replaces a follower that fails")
 
 	// Make the store distrust the follower's snapshots, as it does just after a database restore.
 	s.DB.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour))
-	requireTrips(reactedAt, storage.Follower, "strong", "strong")
+	requireTrips(recent, "follower", "strong", "follower", "strong")
 }
 
 // R15: GetWithCounts reads the user's reaction, and then reads counts from a snapshot that may be older or newer. The
@@ -86,15 +98,15 @@ func TestCockroachPageCountsOwnReactionOnceInSnapshotOfAnyAge(t *testing.T) {
 			e := onCockroach(t)
 			s := e.open(t)
 			reactedAt := requireSetAll(t, s, set("cat", "ann", storage.Dislike), set("cat", "ann", storage.Like))[0].Result.CommittedAt
-			stall := e.Inject(fakecockroach.Rule{On: followerSnapshot, Do: fakecockroach.Stall()})
+			stall := e.Inject(fakecockroach.Rule{On: "written_at", Do: fakecockroach.Stall()})
 			var got storage.Own
 			done := make(chan error, 1)
 			go func() {
 				var err error
-				got, err = readPage(t.Context(), s, "ann", reactedAt, storage.Follower)
+				got, err = readPage(t.Context(), s, pageOf("ann", reactedAt))
 				done <- err
 			}()
-			wait.Until(t, "the second read begins", func() bool { return stall.Hits() > 0 })
+			wait.Until(t, "the first read has taken its snapshot", func() bool { return stall.Hits() > 0 })
 			storagetest.Exec(t, storagetest.Conn(t, e.direct), tc.snapshot)
 			stall.Heal()
 			require.NoError(t, <-done)

@@ -49,7 +49,7 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	for i := range users {
 		clients.Go(func() {
 			for time.Now().Before(end) {
-				got, err := readPage(t.Context(), s, user(i), asOf, storage.Follower)
+				got, err := readPage(t.Context(), s, pageOf(user(i), asOf))
 				if !assert.NoError(t, err) { //nolint:testifylint // not the test's goroutine
 					return
 				}
@@ -69,4 +69,55 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 		require.GreaterOrEqual(t, pages.Load(), int64(1000*seconds))
 		require.GreaterOrEqual(t, recent.Load(), int64(50*seconds))
 	}
+}
+
+// R15, R42: the paused standby has Ann's like, and only the primary has her later dislike.
+func TestStalePageUsesStandbyOnlyIfItIsFreshEnough(t *testing.T) {
+	t.Parallel()
+	standby := storagetest.Standby(t)
+	b := newStandbyFixture(t, standby)
+	liked := requireSetAll(t, b.Store, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+	b.awaitFresh(t)
+	require.NoError(t, standby.PauseReplay(t.Context()))
+	paused := b.asOf(t)
+	disliked := requireSetAll(t, b.Store, set("cat", "ann", storage.Dislike))[0].Result.CommittedAt
+
+	read := func(want storage.Reaction, change func(*storage.Page)) storage.Own {
+		t.Helper()
+		page := pageOf("ann", liked.Add(time.Hour))
+		page.AllowStale = true
+		change(&page)
+
+		got, err := readPage(t.Context(), b.Store, page)
+		require.NoError(t, err)
+		require.Equal(t, want, got.Reaction)
+		return got
+	}
+
+	got := read(storage.Like, func(p *storage.Page) { p.Token = liked })
+	require.False(t, got.Recent)
+	require.Equal(t, paused, got.AsOf, "the as-of also holds for the reaction")
+
+	// The cached counts are older than the like. Or they come from a second standby, with the same heartbeat but more writes.
+	for _, cached := range []storage.CachedTimes{{AsOf: liked}, {AsOf: liked.Add(time.Hour), ChangedAt: paused}} {
+		got = read(storage.Like, func(p *storage.Page) { p.Cached[0] = cached })
+		require.Equal(t, &storage.Counts{Tally: storage.Tally{Likes: 1}, AsOf: paused}, got.Counts)
+	}
+
+	got = read(storage.None, func(p *storage.Page) {
+		p.User = "bob"
+		p.Cached[0] = storage.CachedTimes{AsOf: liked, ChangedAt: disliked}
+	})
+	require.Equal(t, liked, got.Counts.AsOf, "the as-of does not tell Bob of the dislike")
+
+	read(storage.Dislike, func(p *storage.Page) { p.Token = disliked })
+	read(storage.Dislike, func(p *storage.Page) { p.FollowerAfter = paused })
+
+	var heartbeat *time.Time
+	row := b.DB.FollowerPool.QueryRow(t.Context(), b.DB.SQL.Text("follow_page_reactions"), "{0}", "{cat}", "{ann}", "restored")
+	require.NoError(t, row.Scan(&heartbeat, nil, nil, nil, nil))
+	require.Nil(t, heartbeat, "the standby has not replayed the restore")
+
+	require.NoError(t, standby.Crash(t.Context()))
+	read(storage.Dislike, func(*storage.Page) {})
 }

@@ -15,15 +15,22 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// readPage reads a user's reactions to "cat" and 19 other videos, whose cached counts have the given as-of.
-// It returns the result for "cat".
-func readPage(ctx context.Context, s *sqlstore.Store, user storage.UserID, asOf time.Time, source storage.Source) (storage.Own, error) {
+// pageOf returns a user's page of "cat" and 19 other videos, whose cached counts have the given as-of.
+// The page accepts counts from a follower of any age.
+func pageOf(user storage.UserID, asOf time.Time) storage.Page {
 	keys := []storage.Key{{Slot: slotOf("cat", user), Video: "cat"}}
 	for i := range 19 {
 		video := storage.VideoID(fmt.Sprint("video-", i))
 		keys = append(keys, storage.Key{Slot: slotOf(video, user), Video: video})
 	}
-	own, err := s.GetWithCounts(ctx, user, keys, slices.Repeat([]time.Time{asOf}, len(keys)), source)
+
+	cached := slices.Repeat([]storage.CachedTimes{{AsOf: asOf}}, len(keys))
+	return storage.Page{User: user, Keys: keys, Cached: cached, FollowerAfter: time.Unix(1, 0)}
+}
+
+// readPage returns a page's result for "cat".
+func readPage(ctx context.Context, s *sqlstore.Store, page storage.Page) (storage.Own, error) {
+	own, err := s.GetWithCounts(ctx, page)
 	if err != nil {
 		return storage.Own{}, err
 	}
@@ -43,7 +50,7 @@ func TestPageIncludesOwnReactionWhileCounterShardsAreLocked(t *testing.T) {
 			requireSetAll(t, s, set("cat", "ann", reaction))
 		}
 		storagetest.Exec(t, locks, "BEGIN; UPDATE counter_shards SET likes = likes + 100")
-		got, err := readPage(t.Context(), s, "ann", asOf, storage.Follower)
+		got, err := readPage(t.Context(), s, pageOf("ann", asOf))
 		require.NoError(t, err)
 		require.Equal(t, reactions[len(reactions)-1], got.Reaction)
 		require.Equal(t, want, got.Counts.Tally)
@@ -65,7 +72,9 @@ func TestPageIncludesBackdatedReaction(t *testing.T) {
 		imported.ImportedTime = asOf.AddDate(-1, 0, i)
 		requireSetAll(t, s, imported)
 
-		got, err := readPage(t.Context(), s, "ann", asOf, storage.Primary)
+		page := pageOf("ann", asOf)
+		page.FollowerAfter = time.Time{}
+		got, err := readPage(t.Context(), s, page)
 		require.NoError(t, err)
 		require.True(t, got.Recent)
 		require.Equal(t, storage.Transition(storage.None, reaction), got.Counts.Tally)

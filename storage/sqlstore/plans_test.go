@@ -24,7 +24,7 @@ func offPath() []string {
 // onReadConnections names the SQL statements whose plans are checked with the read pool's session settings. All other
 // statements are checked with the write pool's settings.
 func onReadConnections() []string {
-	return []string{"read_own_reactions", "read_many_counter_shards", "read_reactions_with_counts"}
+	return []string{"read_own_reactions", "read_page_reactions", "read_many_counter_shards", "read_reactions_with_counts"}
 }
 
 // ofMigrations are the statements that check or change the schema.

@@ -1,16 +1,14 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"likewise/storage"
-	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
 )
 
@@ -34,7 +32,7 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	ctx, cancel := s.DB.ReadContext(ctx)
 	defer cancel()
 
-	rows, err := s.queueFor(keys).read(ctx, user, keys)
+	rows, err := s.queueFor(keys).read(ctx, readRequest{user: user, keys: keys, withStates: true})
 	if err != nil {
 		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.DB.ReadError(err))
 	}
@@ -74,140 +72,48 @@ func (s *Store) CountChanges(ctx context.Context, since storage.Position, limit 
 	return changes, nil
 }
 
-// maxCommitDelay bounds the time from the start of a write's transaction to its commit.
-const maxCommitDelay = 10 * time.Second
-
-// GetWithCounts reads a user's reactions from the primary, in the order of keys. It also returns counts for each video
-// whose cached counts may be too old to include the user's reaction. Reading these counts takes a second round trip, to
-// source if possible. asOf[i] is the time of the caller's cached counts for keys[i], or zero if the caller needs no
-// counts.
-func (s *Store) GetWithCounts(
-	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
-) ([]storage.Own, error) {
-	ctx, cancel := s.DB.ReadContext(ctx)
-	defer cancel()
-
-	rows, err := s.queueFor(keys).read(ctx, user, keys)
-	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.DB.ReadError(err))
-	}
-
-	own := make([]storage.Own, len(rows))
-	var recent []int // indexes of the reactions that the cached counts may lack
-	for i, row := range rows {
-		own[i].State = row.State
-		if !asOf[i].IsZero() && row.writtenAt.Add(maxCommitDelay).After(asOf[i]) {
-			recent = append(recent, i)
-		}
-	}
-	if len(recent) == 0 {
-		return own, nil
-	}
-
-	recentKeys := sqldb.Column(recent, func(i int) storage.Key { return keys[i] })
-	snapshots, source, err := s.readCounts(ctx, source, user, recentKeys)
-	if err != nil {
-		return nil, fmt.Errorf("read counts of %d videos: %w", len(recent), s.DB.ReadError(err))
-	}
-
-	for j, i := range recent {
-		own[i] = withReaction(snapshots[j], own[i].State, source)
-	}
-	return own, nil
-}
-
-// readCounts reads a user's reactions and the videos' counts in one snapshot, and returns the source that it used. On
-// CockroachDB it tries a follower read if source allows, because a strong read would wait for concurrent writes to the
-// counts. On PostgreSQL reads never wait for writes, so readCounts always uses the primary.
-func (s *Store) readCounts(
-	ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key,
-) ([]reactionRow, storage.Source, error) {
-	// Use the follower only if its snapshot is newer than the last database restore. An older snapshot still holds the
-	// reactions that the restore removed.
-	snapshotTime := s.DB.Clock().Now().Add(-snapshotLag)
-	if source == storage.Follower && s.DB.SQL.Traits.FollowerReads && s.DB.Heartbeat.MinAsOf.Allows(snapshotTime) {
-		ctx, cancel := context.WithTimeout(ctx, s.DB.Timeouts.FollowerRead)
-		defer cancel()
-
-		if rows, err := s.followerCounts.read(ctx, user, keys); err == nil {
-			return rows, storage.Follower, nil
-		}
-	}
-
-	rows, err := s.primaryCounts.read(ctx, user, keys)
-	return rows, storage.Primary, err
-}
-
-// withReaction adjusts a snapshot's counts to the user's reaction as read from the primary (strong). If the snapshot
-// has an older reaction of the user, withReaction subtracts that reaction and adds the current one.
-func withReaction(snapshot reactionRow, strong storage.State, source storage.Source) storage.Own {
-	own := storage.Own{State: strong, Recent: true, Source: source}
-	if snapshot.Version > strong.Version { // the user reacted again between the two reads
-		own.State = snapshot.State
-	}
-
-	if counts := snapshot.counts; counts != nil {
-		own.Counts = txn.WithUncounted(counts.Tally, &snapshot.Reaction, own.Reaction, counts.AsOf)
-	}
-	return own
-}
-
-// queryReactions reads reactions and their videos' states from the primary. It returns one row for each key.
+// queryReactions reads reactions from the primary. It also reads the videos' states if a caller needs them.
 func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
+	if keys.withStates {
+		return s.queryPrimary(ctx, "read_own_reactions", keys)
+	}
+	return s.queryPrimary(ctx, "read_page_reactions", keys)
+}
+
+// queryPrimary runs a statement on the primary, and returns one row for each key.
+func (s *Store) queryPrimary(ctx context.Context, name sqldb.Statement, keys reactionKeys, more ...any) ([]reactionRow, error) {
 	return sqldb.RetryRead(ctx, s.DB.Reads, func() ([]reactionRow, error) {
-		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
-
-		var row storage.VideoReaction
-		var writtenAt pgtype.Timestamptz
-		var position int
-		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &writtenAt, &position}, func() {
-			all[position-1] = reactionRow{VideoReaction: row, writtenAt: writtenAt.Time}
-		})
-
-		_, err := s.DB.Primary.Query(ctx, s.DB.Reads, scan, s.DB.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
-		return all, err
+		rows := make([]reactionRow, len(keys.slots))
+		_, err := s.DB.Primary.Query(ctx, s.DB.Reads, scanReactions(rows, s.DB.ClockOffset), s.DB.SQL.Text(name), keys.arguments(more)...)
+		return rows, err
 	})
 }
 
-// queryPrimaryCounts reads reactions and their videos' counts in one snapshot of the primary.
-func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	return sqldb.RetryRead(ctx, s.DB.Reads, func() (all []reactionRow, err error) {
-		scan := sqldb.AppendTo(&all, scanWithCounts(s.DB.ClockOffset))
-		_, err = s.DB.Primary.Query(ctx, s.DB.Reads, scan, s.DB.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
-		return all, err
-	})
+// queryFollower runs a statement on the follower, and returns one row for each key.
+func (s *Store) queryFollower(ctx context.Context, name sqldb.Statement, keys reactionKeys, more ...any) ([]reactionRow, error) {
+	rows := make([]reactionRow, len(keys.slots))
+	err := s.counts.QueryFollower(ctx, scanReactions(rows, s.counts.FollowerUncertainty()), name, keys.arguments(more)...)
+	return rows, err
 }
 
-// queryFollowerCounts reads reactions and their videos' counts in one CockroachDB follower read.
-func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
-	// The database rounds the snapshot's time to microseconds, possibly up, so the time is uncertain by one more
-	// microsecond.
-	scan := scanWithCounts(s.DB.ClockOffset + time.Microsecond)
-	return sqldb.Collect(ctx, s.DB.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
-}
+// scanReactions returns a callback that fills all, which has one element for each key. A key without a result row gets
+// no reaction and an active video. The callback subtracts clockUncertainty from the times that serve as an as-of.
+func scanReactions(all []reactionRow, clockUncertainty time.Duration) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		found, err := pgx.CollectRows(rows, pgx.RowToStructByNameLax[reactionRow])
 
-// minPageSearch is the lowest limit on the change log entries that a query searches for each key. The largest page,
-// of 100 videos, gets this limit in a query of its own. So sharing a query does not shorten that page's search.
-const minPageSearch = txn.MaxReplySearch / 100
-
-// withSearchLimit returns the parameters of read_reactions_with_counts: the keys, and the maximum number of change log
-// entries that the query searches for each key.
-func (k reactionKeys) withSearchLimit() []any {
-	return []any{k.slots, k.videos, k.users, max(minPageSearch, txn.MaxReplySearch/len(k.slots))}
-}
-
-// scanWithCounts scans a row of the statement read_reactions_with_counts, and subtracts clockUncertainty from its as-of.
-func scanWithCounts(clockUncertainty time.Duration) pgx.RowToFunc[reactionRow] {
-	return func(row pgx.CollectableRow) (r reactionRow, err error) {
-		var stored storage.Counts
-		var counted *storage.Reaction
-		err = row.Scan(&r.Reaction, &r.Version, &stored.AsOf, &stored.Likes, &stored.Dislikes, &counted)
-		if err != nil {
-			return r, err
+		var snapshotTime time.Time
+		for _, row := range found {
+			snapshotTime = row.SnapshotTime.Add(-clockUncertainty)
+			row.ProjectedAsOf.Time = row.ProjectedAsOf.Time.Add(-clockUncertainty)
+			all[row.Place-1] = row
 		}
 
-		r.counts = txn.WithUncounted(stored.Tally, counted, r.Reaction, stored.AsOf.Add(-clockUncertainty))
-		return r, nil
+		for i := range all {
+			all[i].SnapshotTime = snapshotTime
+			all[i].Video = cmp.Or(all[i].Video, storage.VideoActive)
+		}
+		return err
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"likewise/storage"
 )
 
@@ -21,21 +23,39 @@ const (
 	maxReadInterval = 50 * time.Millisecond
 )
 
+// readRequest is one caller's part of a statement.
+type readRequest struct {
+	user       storage.UserID
+	keys       []storage.Key
+	withStates bool // the caller needs the videos' states
+}
+
 // reactionKeys holds the keys that one statement reads. The three slices have one element for each key.
 type reactionKeys struct {
 	slots         []int64
 	videos, users []string
+	withStates    bool // at least one caller needs the videos' states
 }
 
-// reactionRow is the result of a statement for one key.
+// arguments returns the arguments of a statement: the keys, and then more.
+func (k reactionKeys) arguments(more []any) []any {
+	return append([]any{k.slots, k.videos, k.users}, more...)
+}
+
+// reactionRow is the result of a statement for one key. A statement sets the fields that its columns name.
 type reactionRow struct {
+	Place int // the key's position in the statement, from 1
 	storage.VideoReaction
-	// writtenAt is the start of the transaction that last wrote the reaction, or zero if the reaction has no row. Only
-	// queryReactions sets it.
-	writtenAt time.Time
-	// counts holds the video's counts, including this reaction. It is nil if the query read no counts, or could not
-	// tell whether the stored counts already include the reaction.
-	counts *storage.Counts
+	// WrittenAt is the start of the transaction that last wrote the reaction, or zero if the reaction has no row.
+	WrittenAt pgtype.Timestamptz
+	// SnapshotTime is a time before which the statement has missed no acknowledged write. A standby that must not be
+	// used returns NULL, which fails the scan.
+	SnapshotTime time.Time
+
+	// Tally holds the video's stored counts. The next two fields are set only with asynchronous counting.
+	storage.Tally
+	ProjectedAsOf pgtype.Timestamptz
+	Counted       *storage.Reaction // see txn.WithUncounted
 }
 
 // readQueue lets concurrent callers read their reactions with one statement, as concurrent writes share one transaction.
@@ -74,12 +94,12 @@ func newReadQueue(statements int, query func(context.Context, reactionKeys) ([]r
 }
 
 // read returns one row for each key. If ctx ends, read returns at once, and the statement continues for its other callers.
-func (q *readQueue) read(ctx context.Context, user storage.UserID, keys []storage.Key) ([]reactionRow, error) {
+func (q *readQueue) read(ctx context.Context, req readRequest) ([]reactionRow, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 
-	shared, first := q.join(user, keys)
+	shared, first := q.join(req)
 	defer q.leave(shared)
 
 	select {
@@ -91,11 +111,11 @@ func (q *readQueue) read(ctx context.Context, user storage.UserID, keys []storag
 	if shared.err != nil {
 		return nil, shared.err
 	}
-	return shared.rows[first : first+len(keys)], nil
+	return shared.rows[first : first+len(req.keys)], nil
 }
 
 // join adds a caller's keys to the next statement. It returns that statement, and the index of the caller's first key.
-func (q *readQueue) join(user storage.UserID, keys []storage.Key) (shared *sharedRead, first int) {
+func (q *readQueue) join(req readRequest) (shared *sharedRead, first int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
@@ -108,11 +128,13 @@ func (q *readQueue) join(user storage.UserID, keys []storage.Key) (shared *share
 	}
 
 	shared.callers++
+	shared.keys.withStates = shared.keys.withStates || req.withStates
+
 	first = len(shared.keys.slots)
-	for _, key := range keys {
+	for _, key := range req.keys {
 		shared.keys.slots = append(shared.keys.slots, int64(key.Slot))
 		shared.keys.videos = append(shared.keys.videos, string(key.Video))
-		shared.keys.users = append(shared.keys.users, string(user))
+		shared.keys.users = append(shared.keys.users, string(req.user))
 	}
 	return shared, first
 }

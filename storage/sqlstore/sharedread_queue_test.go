@@ -22,7 +22,7 @@ func TestReadQueueServes1000PagesASecondFromDistantDatabase(t *testing.T) {
 		})
 		readPage := func() time.Duration {
 			began := time.Now()
-			_, err := q.read(t.Context(), "ann", make([]storage.Key, 20))
+			_, err := q.read(t.Context(), readRequest{keys: make([]storage.Key, 20)})
 			assert.NoError(t, err) //nolint:testifylint // not always the test's goroutine
 			return time.Since(began)
 		}
@@ -34,4 +34,11 @@ func TestReadQueueServes1000PagesASecondFromDistantDatabase(t *testing.T) {
 		}
 		pages.Wait()
 	})
+}
+
+func TestReadQueueReadsStatesIfAnyCallerNeedsThem(t *testing.T) {
+	q := &readQueue{newest: &sharedRead{}}
+	q.join(readRequest{withStates: true})
+	q.join(readRequest{})
+	assert.True(t, q.newest.keys.withStates)
 }

@@ -105,7 +105,8 @@ type Store struct {
 	queuesMu    sync.Mutex
 	queues      map[regionSet]*readQueue // guarded by queuesMu
 
-	primaryCounts, followerCounts *readQueue // read a video's counts together with a user's recent reaction
+	followerReactions             *readQueue
+	primaryCounts, followerCounts *readQueue // read a video's counts together with a user's reaction
 }
 
 // adminLogins limits how many connections acquireAdmin opens concurrently.
@@ -155,7 +156,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		queues:      map[regionSet]*readQueue{},
 	}
 
-	// These two queues serve only users who have just reacted. Such reads are rare, so they get fewer connections.
+	s.followerReactions = newReadQueue(s.sharedReads, s.queryFollowerReactions)
+
+	// These two queues read only videos that have just changed, so they get fewer connections.
 	countReads := max(1, s.sharedReads/2)
 	s.primaryCounts = newReadQueue(countReads, s.queryPrimaryCounts)
 	s.followerCounts = newReadQueue(countReads, s.queryFollowerCounts)

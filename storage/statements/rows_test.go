@@ -177,7 +177,7 @@ func (db bigDatabase) ok(_ any, err error) {
 func (db bigDatabase) send(name string, args ...any) {
 	db.Helper()
 	if s, ok := db.declared[name]; ok { // some statements exist for one database only
-		db.ok(db.store.DB.Admin.Exec(db.Context(), s.SQL, args...))
+		db.ok(db.store.DB.Admin.Exec(db.Context(), s.SQL, args[:len(s.Parameters)]...)) // only a standby takes the identity
 	}
 }
 
@@ -221,8 +221,9 @@ func (db bigDatabase) write(newUser storage.UserID) {
 // read queries counts and a user's own reactions, as a web page does right after that user has reacted.
 func (db bigDatabase) read() {
 	ctx, keys := db.Context(), []storage.Key{{Video: "hot"}, {Video: "video-1"}}
-	old := time.Now().Add(-time.Hour)
-	db.ok(db.store.GetWithCounts(ctx, "user-0-2", keys, []time.Time{old, old}, storage.Primary))
+	old := storage.CachedTimes{AsOf: time.Now().Add(-time.Hour)}
+	db.ok(db.store.GetMany(ctx, "user-0-2", keys))
+	db.ok(db.store.GetWithCounts(ctx, storage.Page{User: "user-0-2", Keys: keys[:1], Cached: []storage.CachedTimes{old}}))
 	db.ok(db.store.CountShardsOf(ctx, storage.Primary, []storage.VideoID{"hot", "video-1"}))
 	db.ok(db.store.Recount(ctx, "hot"))
 }
@@ -292,10 +293,11 @@ func (db bigDatabase) sendRareStatements() {
 	db.send("read_attempts", []int64{0, 1}, []int64{100, 100})
 	db.send("touch_heads", []int64{0, 1})
 	db.send("find_free_heads", []int64{0, 1})
-	follow := []any{[]string{"hot", "video-1"}, db.store.Identity()}
-	db.send("follow_many_counter_shards", follow[:len(db.declared["follow_many_counter_shards"].Parameters)]...)
+	db.send("follow_many_counter_shards", []string{"hot", "video-1"}, db.store.Identity())
 	db.runUntil(func(context.Context) {}, "beat_heartbeat")
 	db.send("follow_position")
+	db.send("follow_page_reactions", []int64{0}, []string{"hot"}, []string{"user-0-2"}, db.store.Identity())
+	db.send("follow_reactions_with_counts", []int64{0}, []string{"hot"}, []string{"user-0-2"}, 100, db.store.Identity())
 	db.send("follow_standby", db.store.Identity())
 	if storagetest.OnCockroachDB() {
 		storagetest.Exec(db, db.conn, "INSERT INTO moves (placement, slot, region) SELECT placement + 1, slot, region FROM placements")

@@ -57,7 +57,7 @@ func (s *ReactionService) BatchGetCounts(
 
 	v := s.visibilityFor(ctx)
 	if req.GetOwnReaction() {
-		outcomes, err := s.batchWithOwnReaction(ctx, req.GetVideoIds(), freshness, v, itemErrors)
+		outcomes, err := s.batchWithOwnReaction(ctx, req, freshness, v, itemErrors)
 		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, err
 	}
 
@@ -84,11 +84,11 @@ func (s *ReactionService) BatchGetCounts(
 }
 
 func (s *ReactionService) batchWithOwnReaction(
-	ctx context.Context, ids []string, freshness countcache.Freshness, v visibility, itemErrors *rpc.ItemErrors,
+	ctx context.Context, req *likewisev1.BatchGetCountsRequest, freshness countcache.Freshness, v visibility, itemErrors *rpc.ItemErrors,
 ) ([]*likewisev1.CountsOutcome, error) {
-	return readBatch(ctx, ids,
+	return readBatch(ctx, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []ownOutcome {
-			return s.countsWithOwnReaction(ctx, videos, freshness)
+			return s.countsWithOwnReaction(ctx, req, videos, freshness)
 		},
 		func(id string, read ownOutcome) *likewisev1.CountsOutcome {
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {

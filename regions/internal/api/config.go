@@ -70,8 +70,6 @@ type VideoStates interface {
 	ListVideoStates(ctx context.Context, from storage.VideoID, limit int) ([]storage.VideoRecord, error)
 }
 
-// OwnReader reads a user's reactions from the primary database. asOf[i] is the time of the cached counts for keys[i]. If
-// the reaction may be newer than asOf[i], OwnReader also returns that video's counts, read from source if possible.
-type OwnReader func(
-	ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source,
-) ([]storage.Own, error)
+// OwnReader reads a user's reactions. If a reaction may disagree with the cached counts, OwnReader also returns that
+// video's counts.
+type OwnReader func(context.Context, storage.Page) ([]storage.Own, error)

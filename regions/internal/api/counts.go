@@ -28,7 +28,7 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	v := s.visibilityFor(ctx)
 
 	if req.GetOwnReaction() {
-		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
+		read := s.countsWithOwnReaction(ctx, req, []storage.VideoID{video}, freshness)[0]
 		if read.Err != nil {
 			return nil, read.Err
 		}
@@ -56,6 +56,7 @@ type countsRequest interface {
 	GetMaxStaleness() *durationpb.Duration
 	GetConsistencyToken() string
 	GetOwnReaction() bool
+	GetAllowStaleOwnReaction() bool
 }
 
 // freshnessOf returns how fresh the counts must be for a request.
@@ -77,14 +78,21 @@ type ownOutcome struct {
 	mayLackOwn *bool // nil if the counts include own, so that the reply omits the field
 }
 
-// countsWithOwnReaction returns each video's counts together with the caller's reaction. If the cached counts may be
-// older than the reaction, the counts come from the database. If asynchronous counting is too far behind for that, the
+// countsWithOwnReaction returns each video's counts together with the caller's reaction. If the cached counts may
+// disagree with the reaction, the counts come from the database. If asynchronous counting is too far behind for that, the
 // outcome has the cached counts and mayLackOwn. A caller that asked for fresh counts gets an error instead.
 func (s *ReactionService) countsWithOwnReaction(
-	ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness,
+	ctx context.Context, req countsRequest, videos []storage.VideoID, freshness countcache.Freshness,
 ) []ownOutcome {
+	page := storage.Page{AllowStale: req.GetAllowStaleOwnReaction() && !freshness.Strict, Token: freshness.After}
+	if page.AllowStale {
+		// The reactions include the token's write, and the counts agree with the reactions. So the cache can ignore the token.
+		freshness.After = time.Time{}
+	}
+
 	cached := s.cfg.Counts.GetMany(ctx, videos, limitLoads(ctx, freshness))
-	own, ownErr := s.readOwn(ctx, videos, cached, s.cfg.Counts.SourceFor(freshness))
+	page.FollowerAfter = s.cfg.Counts.FollowerAfter(freshness)
+	own, ownErr := s.readOwn(ctx, page, videos, cached)
 
 	outcomes := make([]ownOutcome, len(videos))
 	for i := range outcomes {
@@ -95,6 +103,7 @@ func (s *ReactionService) countsWithOwnReaction(
 		}
 
 		outcome.Counts = cached[i].Counts
+		outcome.Counts.AsOf = own[i].AsOf
 		outcome.own = own[i].State
 
 		switch fresh := own[i].Counts; {
@@ -112,22 +121,24 @@ func (s *ReactionService) countsWithOwnReaction(
 	return outcomes
 }
 
+// readOwn adds the caller and the videos to page, and reads the page.
 func (s *ReactionService) readOwn(
-	ctx context.Context, videos []storage.VideoID, cached []countcache.Result, source storage.Source,
+	ctx context.Context, page storage.Page, videos []storage.VideoID, cached []countcache.Result,
 ) ([]storage.Own, error) {
 	if s.cfg.ReadOwn == nil {
 		return nil, errNoOwnReader
 	}
 
 	caller, _ := auth.CallerFrom(ctx)
-	keys := make([]storage.Key, len(videos))
-	asOf := make([]time.Time, len(videos))
+	page.User = caller.User
+	page.Keys = make([]storage.Key, len(videos))
+	page.Cached = make([]storage.CachedTimes, len(videos))
 	for i, video := range videos {
-		keys[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}
-		asOf[i] = cached[i].Counts.AsOf
+		page.Keys[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}
+		page.Cached[i] = storage.CachedTimes{AsOf: cached[i].Counts.AsOf, ChangedAt: cached[i].ChangedAt}
 	}
 
-	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf, source)
+	return s.cfg.ReadOwn(ctx, page)
 }
 
 // loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions.

@@ -43,7 +43,9 @@ type Counts struct {
 // Result holds the counts of one video, or the error that [Cache.Get] would return for the video.
 type Result struct {
 	Counts Counts
-	Err    error
+	// ChangedAt is described at storage.CachedTimes.
+	ChangedAt time.Time
+	Err       error
 }
 
 // StaleError means that no source returned counts that are fresh enough. A retry may succeed.
@@ -214,7 +216,7 @@ func (r *read) result() Result {
 	case r.view.deleted():
 		return Result{Err: &storage.VideoDeletedError{}}
 	default:
-		return Result{Counts: r.view.Counts}
+		return Result{Counts: r.view.Counts, ChangedAt: r.view.changedAt}
 	}
 }
 

@@ -51,6 +51,9 @@ type view struct {
 	// snapshotTime is the database's time of the newest snapshot. It normally equals AsOf. With asynchronous
 	// counting, AsOf can be earlier, because writes reach the counter shards some time after they commit.
 	snapshotTime time.Time
+	// changedAt is the time of the latest snapshot or commit that brought a new revision of a shard. A standby's
+	// snapshot ends before the next heartbeat, so any standby with a later heartbeat has all of that snapshot's writes.
+	changedAt time.Time
 
 	// The following times are on this process's monotonic clock.
 	freshAt       time.Time // the newest snapshot contains every write acknowledged before freshAt
@@ -154,6 +157,9 @@ func (e *entry) finish(l *load, result storage.CountShards, valid validity) {
 	defer e.mu.Unlock()
 
 	l.fromPrimary = result.Source == storage.Primary
+	if l.fromPrimary { // the primary takes its snapshot after it has read its clock, but before it replies
+		e.current.changedAt = storage.Later(e.current.changedAt, result.SnapshotTime().Add(time.Since(l.started)))
+	}
 
 	// The result is the entry's newest snapshot if it has the latest timestamp. Timestamps mislead after the
 	// database's clock is set back. So a result from the primary also counts as the newest, unless another load
@@ -168,7 +174,7 @@ func (e *entry) finish(l *load, result storage.CountShards, valid validity) {
 	}
 
 	e.lifetime = valid.lifetime
-	e.current.expiresAt = later(e.current.expiresAt, l.started.Add(valid.lifetime))
+	e.current.expiresAt = storage.Later(e.current.expiresAt, l.started.Add(valid.lifetime))
 
 	e.sumLocked()
 	e.endLoadLocked(l)
@@ -188,9 +194,9 @@ func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
 		v.AsOf = time.Time{}
 	}
 
-	v.snapshotTime = later(v.snapshotTime, result.SnapshotTime())
-	v.AsOf = later(v.AsOf, result.AsOf)
-	v.freshAt = later(v.freshAt, freshAt)
+	v.snapshotTime = storage.Later(v.snapshotTime, result.SnapshotTime())
+	v.AsOf = storage.Later(v.AsOf, result.AsOf)
+	v.freshAt = storage.Later(v.freshAt, freshAt)
 	v.Source = result.Source
 	v.state = result.Video
 	v.Disabled = result.Video == storage.VideoDisabled
@@ -241,6 +247,10 @@ func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.R
 // revision (Rev). seenAt is a database time at which the shard existed. It returns the entry's copy of the shard.
 func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *cachedShard {
 	cached := e.findLocked(shard.Slot)
+	if cached == nil || shard.Rev > cached.Rev {
+		e.current.changedAt = storage.Later(e.current.changedAt, seenAt)
+	}
+
 	if cached == nil {
 		e.shards = append(e.shards, cachedShard{CounterShard: shard, seenAt: seenAt})
 		return &e.shards[len(e.shards)-1]
@@ -250,7 +260,7 @@ func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *
 		cached.CounterShard = shard
 		cached.predatesLoad = bySource[bool]{}
 	}
-	cached.seenAt = later(cached.seenAt, seenAt)
+	cached.seenAt = storage.Later(cached.seenAt, seenAt)
 	return cached
 }
 
@@ -282,18 +292,4 @@ func (e *entry) sumLocked() {
 		v.Likes = add(v.Likes, e.shards[i].Likes)
 		v.Dislikes = add(v.Dislikes, e.shards[i].Dislikes)
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
 }

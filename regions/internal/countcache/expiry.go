@@ -3,6 +3,8 @@ package countcache
 import (
 	"math/rand/v2"
 	"time"
+
+	"likewise/storage"
 )
 
 const (
@@ -47,11 +49,11 @@ func (e *entry) follow(poll *finishedPoll) {
 	}
 
 	v := &e.current
-	v.expiresAt = later(v.expiresAt, poll.renewedAt.Add(e.lifetime))
+	v.expiresAt = storage.Later(v.expiresAt, poll.renewedAt.Add(e.lifetime))
 
 	// The two clocks disagree if the database's clock was set back. The entry then ages until a load resets its times.
 	if poll.freshAt.After(v.freshAt) && poll.snapshotTime.After(v.snapshotTime) {
-		v.AsOf = later(v.AsOf, poll.AsOf)
+		v.AsOf = storage.Later(v.AsOf, poll.AsOf)
 		v.Source = poll.Source
 		v.snapshotTime = poll.snapshotTime
 		v.freshAt = poll.freshAt

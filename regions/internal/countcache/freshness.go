@@ -90,13 +90,14 @@ func (c *Cache) chooseSources(req request) (first, second *source) {
 // HasBound reports whether the caller sent a consistency token or a maximum staleness.
 func (f Freshness) HasBound() bool { return f.Strict || !f.After.IsZero() }
 
-// SourceFor returns the source for a caller that bypasses the cache to read counts with the Freshness f. The cache
-// cannot check such counts, so only the primary may serve a call with a consistency token or a maximum staleness.
-func (c *Cache) SourceFor(f Freshness) storage.Source {
-	if !f.HasBound() && c.followerMeets(c.newRequest(f)) {
-		return storage.Follower
+// FollowerAfter serves a caller that bypasses the cache. It returns the database time after which a snapshot of the
+// follower is fresh enough. It returns the zero time if the caller must read the primary: the follower is down or
+// lags too much, or f has a consistency token or a maximum staleness.
+func (c *Cache) FollowerAfter(f Freshness) time.Time {
+	if f.HasBound() || !c.followerMeets(c.newRequest(f)) {
+		return time.Time{}
 	}
-	return storage.Primary
+	return c.clock.Now().Add(-c.cfg.MaxAge)
 }
 
 // followerMeets reports whether the follower is up, and its last known lag is small enough for the request.

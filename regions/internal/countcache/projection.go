@@ -44,7 +44,7 @@ func (c *Cache) awaitProjection(ctx context.Context, req request, reads []read) 
 	target := req.After
 	if req.Strict {
 		arrived := c.clock.Now().Add(-time.Since(req.arrived))
-		target = later(target, arrived.Add(-req.MaxStaleness))
+		target = storage.Later(target, arrived.Add(-req.MaxStaleness))
 	}
 
 	var loadErr error

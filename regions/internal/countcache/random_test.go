@@ -96,7 +96,7 @@ func (r *randomRun) read(freshness Freshness) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.successes[freshness.label()]++
-	r.latestAsOf = later(r.latestAsOf, counts.AsOf)
+	r.latestAsOf = storage.Later(r.latestAsOf, counts.AsOf)
 	maxStaleness := r.cfg.MaxStale
 	if freshness.Strict {
 		maxStaleness = freshness.MaxStaleness

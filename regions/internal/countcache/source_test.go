@@ -21,13 +21,18 @@ func TestProbeIsRateLimited(t *testing.T) {
 	})
 }
 
-func TestSourceForIsFollowerOnlyForDefaultFreshnessThatFollowerMeets(t *testing.T) {
-	for lag, want := range map[time.Duration]storage.Source{100 * ms: storage.Follower, 10 * time.Second: storage.Primary} {
+func TestFollowerAfterIsSetOnlyForDefaultFreshnessThatFollowerMeets(t *testing.T) {
+	for lag, isSet := range map[time.Duration]bool{100 * ms: true, 10 * time.Second: false} {
 		runInFakeTime(t, lag.String(), lag, func(t *testing.T, f fixture) {
 			f.get(Freshness{}) // measures the lag
-			require.Equal(t, want, f.SourceFor(Freshness{}))
-			require.Equal(t, storage.Primary, f.SourceFor(strict(time.Hour)))
-			require.Equal(t, storage.Primary, f.SourceFor(Freshness{After: time.Unix(1, 0)}))
+
+			var want time.Time
+			if isSet {
+				want = f.clock.Now().Add(-2 * time.Second)
+			}
+			require.Equal(t, want, f.FollowerAfter(Freshness{}))
+			require.Zero(t, f.FollowerAfter(strict(time.Hour)))
+			require.Zero(t, f.FollowerAfter(Freshness{After: time.Unix(1, 0)}))
 		})
 	}
 }

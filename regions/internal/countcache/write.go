@@ -69,7 +69,7 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 		return Counts{
 			Likes:    write.Counts.Likes,
 			Dislikes: write.Counts.Dislikes,
-			AsOf:     earlier(write.Counts.AsOf, r.view.AsOf),
+			AsOf:     storage.Earlier(write.Counts.AsOf, r.view.AsOf),
 			Source:   storage.Primary,
 			Disabled: r.view.Disabled,
 		}, true

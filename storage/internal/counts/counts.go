@@ -80,6 +80,31 @@ func (r *Reader) Read(ctx context.Context, source storage.Source, videos []stora
 	return counts, nil
 }
 
+// QueryFollower runs a statement on the follower, unless the follower is known to be unusable. The region must have a
+// follower. On a standby, the statement gets the primary's identity as one more argument.
+func (r *Reader) QueryFollower(ctx context.Context, scan func(pgx.Rows) error, name sqldb.Statement, args ...any) error {
+	f := r.follower
+	if status := f.status.Load(); !status.state.servesReads() {
+		f.metrics.refused.Inc()
+		return &FollowerError{State: status.state, Cause: status.cause}
+	}
+
+	if !r.db.SQL.Traits.FollowerReads {
+		args = append(args, r.db.Identity())
+	}
+	batch := &pgx.Batch{}
+	batch.Queue(r.db.SQL.Text(name), args...).Query(scan)
+	if err := pgsession.Send(ctx, r.db.FollowerPool, batch); err != nil {
+		return f.readError(ctx, err)
+	}
+
+	f.metrics.answered.Inc()
+	return nil
+}
+
+// FollowerUncertainty returns the duration to subtract from the time of a follower's snapshot, to get an as-of.
+func (r *Reader) FollowerUncertainty() time.Duration { return r.follower.query.clockUncertainty }
+
 func (r *Reader) newFollowerChecker() followerChecker {
 	f := r.follower
 	if r.db.SQL.Traits.FollowerReads {
