@@ -136,7 +136,7 @@ func (b *bench) compareLoad(ctx context.Context, l load, targets []*target) erro
 
 	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return slices.Contains(l.without, t.name) })
 	for _, t := range targets {
-		if err := b.warmUp(ctx, t, l); err != nil {
+		if _, err := b.measure(ctx, t, l, time.Second); err != nil { // a warm-up
 			return err
 		}
 
@@ -173,7 +173,8 @@ func (b *bench) compareLoad(ctx context.Context, l load, targets []*target) erro
 	for _, t := range targets {
 		report(l, t, runs[t], runs[targets[0]])
 	}
-	return nil
+
+	return b.profile(ctx, targets[0], l)
 }
 
 // report prints the medians of a service's runs, and compares each run with Likewise's run of the same round.

@@ -104,12 +104,9 @@ func readVideos(ctx context.Context, targets []*target, l load, count int) error
 	return readers.Wait()
 }
 
-// warmUp fills a service's caches and pools. With -profiles, it then profiles Likewise in a run that is not reported.
-func (b *bench) warmUp(ctx context.Context, t *target, l load) error {
-	if _, err := b.measure(ctx, t, l, time.Second); err != nil {
-		return err
-	}
-	if b.profiles == "" || t.name != "likewise" {
+// profile writes a CPU profile of a Likewise node under a load, if -profiles is set.
+func (b *bench) profile(ctx context.Context, t *target, l load) error {
+	if b.profiles == "" {
 		return nil
 	}
 

@@ -41,7 +41,7 @@ func fill(t *rapid.T, m protoreflect.Message, all bool) {
 	case *timestamppb.Timestamp:
 		unit := rapid.SampledFrom([]int32{1, 10, 1e3, 1e6, 1e9}).Draw(t, "unit")
 		m.Seconds = rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(-62135596800, 253402300799)).Draw(t, "seconds")
-		m.Nanos = rapid.Int32Range(0, 1e9-1).Draw(t, "nanos")/unit*unit
+		m.Nanos = rapid.Int32Range(0, 1e9-1).Draw(t, "nanos") / unit * unit
 		return
 	case *anypb.Any:
 		require.NoError(t, anypb.MarshalFrom(m, &likewisev1.VideoNotActive{State: likewisev1.VideoState_DELETED}, proto.MarshalOptions{}))
