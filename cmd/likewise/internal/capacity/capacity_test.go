@@ -17,7 +17,8 @@ func TestCapacity(t *testing.T) {
 		"500M a day, 46.3k a second at peak", "2G a day, 185k a second at peak", "9.26k changes a second at peak, in 256 counter shards",
 		"7 + 7 + 7, each with 4 cores", // (25,720 / 4,200 + 61,728 / 8,900) / 0.5 = 26.1 cores in each region
 		"457 billion rows after 5 years", "89.1TB of data, 446TB with replication",
-		"about 404 ms", "about 4500 ms", // 80 + 2 × (2.2 + 2 × 80), and 4,200 + 300
+		"about 404 ms", "about 5100 ms", // 80 + 2 × (2.2 + 2 × 80), and 4,200 + 900
+		"expires above 5000", "1.07 database cores", // 21 × (4 × 760 µs + 5,000 × 9.6 µs)
 		"4.2k changes a second (on PostgreSQL", "8.9k count reads a second (on PostgreSQL",
 		"Database cores   unknown", "Nothing was measured on CockroachDB",
 	}
@@ -32,10 +33,11 @@ func TestCapacity(t *testing.T) {
 		"--survive zone --region-count 4":                  {"535TB"},
 		"--region-count 2":                                 {"--survive zone", "356TB"},
 		"--changes-per-day 10G":                            {"Shorten commits with --survive zone"},
-		"--db postgres":                                    {"9 + 6 + 6", "9 for writes", "155TB of data, 464TB", "about 89 ms", "about 740 ms", "exceed the 35TB"},
+		"--db postgres":                                    {"9 + 6 + 6", "9 for writes", "155TB of data, 464TB", "about 89 ms", "about 1340 ms", "exceed the 35TB"},
 		"--changes-per-core 2.5k --db-changes-per-core 1k": {"9 + 9 + 9", "93 for writes", "2.5k changes a second (your flag)"},
 		"--db postgres --region-count 1 --changes-per-day 20k --reads-per-day 1M": {
-			"in 1 counter shard\n", "2, each with 4 cores", "6.19GB of data, 6.19GB", "about 9 ms", "about 300 ms",
+			"in 1 counter shard\n", "2, each with 4 cores", "6.19GB of data, 6.19GB", "about 9 ms", "about 250 ms",
+			"follows the change log", "0.01 database cores",
 		},
 
 		"--changes-per-day 500m":            {"error: --changes-per-day: want a number"},

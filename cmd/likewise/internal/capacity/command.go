@@ -102,6 +102,11 @@ func (c *Command) figures(e estimate) []string {
 		databaseCores = fmt.Sprintf("%d for writes", e.DatabaseCores)
 	}
 
+	cache := "follows the change log, so cached counts need no query"
+	if e.CountsExpire {
+		cache = fmt.Sprintf("expires above %d changes a second, so reads at peak need more database cores", maxPolledChanges)
+	}
+
 	nodes := strings.ReplaceAll(strings.Trim(fmt.Sprint(e.Nodes), "[]"), " ", " + ")
 
 	return []string{
@@ -111,11 +116,13 @@ func (c *Command) figures(e estimate) []string {
 			short(e.HotVideoChanges), cli.Plural(e.HotVideoShards, "counter shard")),
 		fmt.Sprintf("Nodes by region  %s, each with %s", nodes, cli.Plural(c.NodeCores, "core")),
 		"Database cores   " + databaseCores,
+		fmt.Sprintf("Log polls        up to %.2f database cores, at PostgreSQL's cost: every node reads every change", e.PollCores),
+		"Count cache      " + cache,
 		fmt.Sprintf("Reactions        %s rows after %s",
 			strings.NewReplacer("G", " billion", "T", " trillion").Replace(short(e.Reactions)), cli.Plural(c.Years, "year")),
 		fmt.Sprintf("Disk space       %sB of data, %sB with replication", short(e.DataBytes), short(e.DiskBytes)),
 		fmt.Sprintf("Write latency    about %d ms at peak (calculated, not measured)", e.WriteLatencyMS),
-		fmt.Sprintf("Count staleness  about %d ms for a popular video", e.CountStalenessMS),
+		fmt.Sprintf("Count staleness  about %d ms at peak", e.CountStalenessMS),
 	}
 }
 
@@ -154,8 +161,8 @@ func (c *Command) assumptions(db database) []string {
 	return []string{
 		fmt.Sprintf("The peak is %g times the average load. One video receives %.3g%% of the changes at peak.", c.PeakFactor, 100*c.HotShare),
 		fmt.Sprintf("Cores are %g%% busy at peak. Each region has at least %d nodes. Regions are %s apart.", 100*utilization, minNodes, c.RTT),
-		fmt.Sprintf("A slot can commit once in %s. The follower lags %s, and the count cache %s.",
-			db.batchInterval, db.followerLag, cacheRefresh),
+		fmt.Sprintf("A slot can commit once in %s. The follower lags %s. Each node polls the change log every %s.",
+			db.batchInterval, db.followerLag, pollInterval),
 		fmt.Sprintf("%g%% of the changes add a reaction. Every change has an idempotency key.", 100*newReactionShare),
 		fmt.Sprintf("The change log is kept for %d days, and idempotency records for 24 hours.", changeLogDays),
 		fmt.Sprintf("A reaction takes %g bytes, a change %g, and an idempotency record %g, "+

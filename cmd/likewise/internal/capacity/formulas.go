@@ -24,7 +24,17 @@ const (
 
 	transactionTime = 2200 * time.Microsecond // one write transaction, without its quorum
 	zoneQuorum      = 2 * time.Millisecond
-	cacheRefresh    = 300 * time.Millisecond // serve's default --counts-refresh
+)
+
+// The count cache. deploy/docs/count-cache.md has its limits, and the measurements on PostgreSQL.
+const (
+	pollInterval     = 250 * time.Millisecond
+	cacheLifetime    = 900 * time.Millisecond // of a count that no poll renews
+	maxPolledChanges = 5000                   // a second; above this rate, nodes stop reading the changes
+
+	// The database's CPU time, in seconds. A node spends under 1 % of a core on its polls, which the estimate omits.
+	secondsPerPoll         = 760e-6
+	secondsPerPolledChange = 9.6e-6
 )
 
 // Limits of Likewise and PostgreSQL.
@@ -43,6 +53,8 @@ type estimate struct {
 	HotVideoShards   int      `json:"hot_video_counter_shards"`
 	Nodes            []int    `json:"nodes_by_region"`          // on PostgreSQL, the first region has the primary
 	DatabaseCores    int      `json:"database_cores,omitempty"` // for writes; 0 if no rate is known
+	PollCores        float64  `json:"poll_database_cores"`      // busy with the polls of all nodes
+	CountsExpire     bool     `json:"counts_expire_at_peak"`
 	Reactions        float64  `json:"reaction_rows"`
 	DataBytes        float64  `json:"data_bytes"`
 	DiskBytes        float64  `json:"disk_bytes"` // DataBytes times the replication factor
@@ -133,7 +145,18 @@ func (c *Command) estimate(db database) estimate {
 		latency += c.RTT
 	}
 	e.WriteLatencyMS = latency.Round(time.Millisecond).Milliseconds()
-	e.CountStalenessMS = (db.followerLag + cacheRefresh).Milliseconds()
+
+	// Every node reads every change. If the peak exceeds the limit, the polls cost the most just below the limit.
+	for _, nodes := range e.Nodes {
+		e.PollCores += float64(nodes) * (secondsPerPoll/pollInterval.Seconds() + secondsPerPolledChange*min(e.PeakChanges, maxPolledChanges))
+	}
+
+	cacheLag := pollInterval
+	e.CountsExpire = e.PeakChanges > maxPolledChanges
+	if e.CountsExpire {
+		cacheLag = cacheLifetime
+	}
+	e.CountStalenessMS = (db.followerLag + cacheLag).Milliseconds()
 
 	if c.DB == "postgres" && e.Reactions*reactionRowBytes > maxTableBytes {
 		e.Warnings = append(e.Warnings, "The reactions exceed the 35TB that PostgreSQL can store in one table. Try --db cockroach.")
