@@ -114,7 +114,8 @@ func (s *standbyReader) beginRead(l *countLoad) (finish func()) {
 		l.read(s.rival, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos})
 		return true
 	})
-	s.awaitOnStandby("the count query waits for the lock", "SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted")
+	s.awaitOnStandby("the count query waits for the lock", // a poll of the change log may wait too
+		"SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'advisory' AND query LIKE '%WITH ORDINALITY%'")
 	return func() {
 		s.awaitOnStandby("the test has released the lock", "SELECT pg_advisory_unlock(1)")
 		read()

@@ -42,11 +42,10 @@ func startCluster(t *testing.T, layout []routing.Region, options ...nodeOption) 
 	)
 	ca, db := testkit.NewCA(t), testkit.NewDatabase()
 	for i, region := range layout {
-		n := startNode(t, fmt.Sprintf("%c", 'a'+i), append([]nodeOption{func(cfg *Config, _ *Deps) {
+		n := startNode(t, fmt.Sprintf("%c", 'a'+i), append([]nodeOption{withDatabase(db), func(cfg *Config, _ *Deps) {
 			cfg.Region, cfg.Peers = region, peersConfig(t, ca)
 			cfg.Peers.HopTimeout, cfg.Deadline, cfg.DrainTimeout = patientHop, 5*patientHop, 10*time.Second
 		}}, options...)...)
-		n.store.DB = db
 		c.nodes, entries = append(c.nodes, n), append(entries, n.routingNode())
 	}
 	m := routing.NewMap(testkit.Topology(t, 1, slices.Compact(slices.Clone(layout))...), entries)

@@ -13,7 +13,6 @@ import (
 
 	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -86,7 +85,7 @@ func TestPreconditions(t *testing.T) {
 			"CastVote":       &likewisev1.CastVoteRequest{ContentId: "cat", Action: "none", IdempotencyKey: c.key, ExpectedVersion: c.expected},
 		} {
 			t.Run(call+", "+name, func(t *testing.T) { // not parallel: the subtests share the channel seen
-				n.store.DB = testkit.NewDatabase()
+				n.store.DB.Clear()
 				if c.wantVersion != nil {
 					n.store.DB.PutState("cat", "alice", storage.State{Version: *c.wantVersion})
 				}

@@ -162,8 +162,8 @@ func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 func TestWriteRepeatedAtAnotherNodeReturnsCountsThatIncludeTheWrite(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"", "retry"} {
-		first, second := startNode(t, "n1"), startNode(t, "n2")
-		second.store.DB = first.store.DB
+		first := startNode(t, "n1")
+		second := startNode(t, "n2", withDatabase(first.store.DB))
 		_, err := second.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}) // the second node now caches 0 likes
 		require.NoError(t, err)
 		for _, n := range []*node{first, second} {

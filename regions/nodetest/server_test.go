@@ -45,6 +45,13 @@ type node struct {
 
 type nodeOption func(*Config, *Deps)
 
+// withDatabase lets nodes share a database. A node polls its database from the start, so a test cannot replace it later.
+func withDatabase(db *testkit.Database) nodeOption {
+	return func(_ *Config, deps *Deps) {
+		deps.Store.(*testkit.Store).DB = db //nolint:forcetypeassert // as startNode makes it
+	}
+}
+
 // startNode runs a Server until the test ends. The routing map contains only this node. The node
 // uses the in-memory network inside inFakeTime, and real sockets elsewhere.
 func startNode(t *testing.T, name string, options ...nodeOption) *node {

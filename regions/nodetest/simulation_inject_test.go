@@ -78,7 +78,7 @@ func (s *simulation) restoreEmptyBackup(db *testkit.Database) {
 	}
 	time.Sleep(2 * time.Second) // the polls reach the like
 
-	db.DropCounts()
+	db.Clear()
 	s.countReads = nil
 	for _, n := range s.nodes {
 		n.store.Restored.Store(true)

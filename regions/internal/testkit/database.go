@@ -232,12 +232,15 @@ func replay(log []commit, video storage.VideoID, loaded storage.CountShards) sto
 	return loaded
 }
 
-// DropCounts deletes all counter shards and the log, as the restore of an empty backup does. See [Store.Restored].
-func (db *Database) DropCounts() {
+// Clear deletes all data, as the restore of an empty backup does. See [Store.Restored].
+func (db *Database) Clear() {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
+	clear(db.states)
+	clear(db.records)
 	clear(db.shards)
+	clear(db.videos)
 	db.log = nil
 }
 
