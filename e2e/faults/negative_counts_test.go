@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
@@ -166,9 +167,13 @@ func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *count
 	return func() *countLoad {
 		l := newCountLoad(t, f.Cluster, 1)
 		stopReaders := l.repeat(f.Nodes(), 1, time.Millisecond, func(n *cluster.Node) { l.read(n, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos}) })
+		stopLoads := l.repeat(f.Nodes(), 1, time.Millisecond, func(n *cluster.Node) { // raises the as-of more often than polls do
+			l.read(n, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos, MaxStaleness: durationpb.New(0)})
+		})
 		stopWriters := l.repeat(f.Nodes(), 6, 0, l.like)
 		wait.Until(t, "the nodes acknowledge 200 likes", func() bool { return l.likes.Load() >= 200 || l.violation.Load() != nil })
 		stopWriters()
+		stopLoads()
 		stopReaders()
 		return l
 	}
