@@ -140,6 +140,7 @@ func (s *Server) apiConfig() api.Config {
 		LoadTimeout:           s.cfg.Deadline,
 		Dislikes:              likewisev1.DislikeMode(likewisev1.DislikeMode_value["DISLIKES_"+strings.ToUpper(s.cfg.Dislikes)]),
 		VideoIDs:              s.cfg.VideoIDs,
+		WatchReloadRate:       s.cfg.Limits.CacheMisses,
 		WatchStreams:          s.cfg.WatchStreams,
 		WatchStreamsPerClient: s.cfg.WatchStreamsPerClient,
 	}

@@ -24,16 +24,22 @@ func (f streamFunc) Send(message any) error {
 }
 
 // R14, R59. The test calls the service directly, because a listener would delay most of the hostile streams.
-func TestStreamShowsLikeWithinOneSecondBesideHostileStreams(t *testing.T) {
+func TestStreamShowsLikeSoonBesideHostileStreams(t *testing.T) {
 	t.Parallel()
-	for _, connections := range []int{1, 500} {
+	for _, tt := range []struct {
+		connections int
+		pollsFail   bool
+		within      time.Duration
+	}{{500, false, 300 * time.Millisecond}, {1, true, 1300 * time.Millisecond}} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newIdleNode(t, func(cfg *Config, _ *Deps) { cfg.Limits.CacheMisses = 1000 })
 			n.store.BeforeCount = func(ctx context.Context) error {
 				storage.Sleep(ctx, 30*time.Millisecond)
 				return nil
 			}
+			go n.counts.Run(t.Context())
 			go n.reactions.Run(t.Context())
+			synctest.Wait()
 
 			watch := func(remoteAddr, prefix string, videos int, stream streamFunc) {
 				req := &likewisev1.WatchCountsRequest{}
@@ -43,7 +49,7 @@ func TestStreamShowsLikeWithinOneSecondBesideHostileStreams(t *testing.T) {
 				_ = n.reactions.Watch(rpc.WithCall(t.Context(), &rpc.Call{RemoteAddr: remoteAddr, Request: req}), req, stream)
 			}
 			for i := range 500 {
-				go watch(fmt.Sprint("192.0.2.1:", i%connections), fmt.Sprint("junk", i), rpc.MaxBatch, func(*likewisev1.WatchCountsResponse) {})
+				go watch(fmt.Sprint("192.0.2.1:", i%tt.connections), fmt.Sprint("junk", i), rpc.MaxBatch, func(*likewisev1.WatchCountsResponse) {})
 			}
 			synctest.Wait()
 			require.Contains(t, n.metrics(), "likewise_regions_watch_streams 500")
@@ -59,14 +65,17 @@ func TestStreamShowsLikeWithinOneSecondBesideHostileStreams(t *testing.T) {
 			})
 
 			likes := <-shown
+			time.Sleep(11 * time.Second) // only the open streams keep the polls running
+			n.store.PollsFail.Store(tt.pollsFail)
+
 			for before := range int64(2) {
 				n.store.DB.Set(storage.Set{Video: "page-19", User: storage.UserID(fmt.Sprint("user", before)), Desired: storage.Like})
-				timeout := time.After(time.Second)
+				timeout := time.After(tt.within)
 				for likes == before {
 					select {
 					case likes = <-shown:
 					case <-timeout:
-						t.Fatalf("the like did not arrive beside %d hostile connections", connections)
+						t.Fatalf("the like did not arrive beside %d hostile connections", tt.connections)
 					}
 				}
 			}

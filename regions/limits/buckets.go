@@ -86,19 +86,6 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
 }
 
-// takeFromUpperHalf takes tokens only if the client's bucket stays at least half full. It reports whether it took them.
-func (b *buckets) takeFromUpperHalf(client string, tokens int) bool {
-	if b == nil {
-		return true
-	}
-
-	found := b.bucketOf(client)
-	if found.tokens.Tokens() < float64(tokens+b.size/2) {
-		return false
-	}
-	return found.take(tokens, b.refill)
-}
-
 // bucketOf returns a client's bucket. A new client gets a full bucket.
 func (b *buckets) bucketOf(client string) *bucket {
 	hash := maphash.String(b.seed, client)

@@ -214,11 +214,10 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
-// AllowRefresh reports whether a client may make the node reread the cached counts of the given number of videos. Each
-// video costs one token of the client's Config.CacheMisses limit. Refreshes may use only half of the bucket; the other
-// half is reserved for videos that are not cached.
-func (l *Limiter) AllowRefresh(client string, videos int) bool {
-	return l.cacheMisses.takeFromUpperHalf(client, videos)
+// HasSpareMisses reports whether a client's bucket of Config.CacheMisses stays half full after more misses. It takes no token.
+func (l *Limiter) HasSpareMisses(client string, misses int) bool {
+	b := l.cacheMisses
+	return b == nil || b.bucketOf(client).tokens.Tokens() >= float64(misses+b.size/2)
 }
 
 // AllowCacheMiss reports whether a client may make the node read one uncached video's counts for the reply to a write.

@@ -32,7 +32,7 @@ func (n *node) idsRead() (ids int) {
 }
 
 // R59
-func TestCacheMissLimitBoundsRefreshes(t *testing.T) {
+func TestCacheMissLimitBoundsReloadsOfExpiredCounts(t *testing.T) {
 	t.Parallel()
 	const limit, batches, seconds, burstSeconds = 200, 3, 20, 5
 	var readers *sync.WaitGroup
@@ -53,6 +53,7 @@ func TestCacheMissLimitBoundsRefreshes(t *testing.T) {
 	} {
 		inFakeTime(t, func(t *testing.T) {
 			n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Limits.CacheMisses, cfg.TrustedProxies = limit, limits.Proxies{} })
+			n.store.PollsFail.Store(true)
 			readers = new(sync.WaitGroup)
 			for tick := range seconds * 5 / 2 {
 				for batch := range batches {

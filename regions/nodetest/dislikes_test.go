@@ -112,10 +112,10 @@ func recordPublicCalls(t *testing.T, mode string, claims *auth.Claims, others st
 	return replies
 }
 
-// record sends a request, and reads the reply for at most six polls of a stream.
+// record sends a request, and reads the reply for at most eight polls of a stream.
 func (n *node) record(t *testing.T, transport *http.Transport, r rawRequest) recordedReply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 6*350*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+n.PublicAddr()+r.target, strings.NewReader(r.body))
 	require.NoError(t, err)

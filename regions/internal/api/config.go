@@ -54,6 +54,8 @@ type Config struct {
 	// WatchStreams limits the open WatchCounts streams on this node. WatchStreamsPerClient limits the
 	// open streams of one client.
 	WatchStreams, WatchStreamsPerClient int
+	// WatchReloadRate is how many videos a second the open streams of one client may reload. 0 means no limit.
+	WatchReloadRate int
 }
 
 // Router writes and reads reactions. It either runs an operation on this node or forwards it to another node.

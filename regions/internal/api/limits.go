@@ -47,7 +47,7 @@ func LimitCalls(cfg Config) rpc.Interceptor {
 				return err
 			}
 			if caller.IsVisitor() && call.Stream == nil { // a public read has no caller, so this call reads own reactions
-				return reads.Do(ctx, l.readIDs(call.Request), func() error { return finishRead(ctx, call, next) })
+				return reads.Do(ctx, l.readIDs(ctx, call.Request), func() error { return finishRead(ctx, call, next) })
 			}
 		case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
 			client := clientOf(caller, call, cfg.TrustedProxies.OrDirect())
@@ -103,7 +103,13 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 		return nil
 	}
 
-	return l.cfg.Limiter.Read(ctx, client, l.cost(call.Request))
+	misses := l.cost(ctx, call.Request)
+	if misses > 0 && !l.cfg.Limiter.HasSpareMisses(client, misses) {
+		call.NearLimit = true
+		misses = l.cost(ctx, call.Request) // without the expired counts that the client now accepts
+	}
+
+	return l.cfg.Limiter.Read(ctx, client, misses)
 }
 
 // isPrivileged reports whether a caller reads without rate limits, and sees hidden dislikes.
@@ -112,32 +118,33 @@ func isPrivileged(caller auth.Caller) bool {
 }
 
 // limitLoads adds the limits of the call's client to freshness. The loads of a client that is not signed in get a low
-// priority.
+// priority. A client near its limit gets older counts, so that its polling causes no refusal.
 func limitLoads(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok {
 		freshness.LowPriority = call.Guest
+		freshness.AcceptExpired = call.NearLimit
 	}
 	return freshness
 }
 
 // readIDs returns the part of visitorReadIDs that a request takes.
-func (l *callLimiter) readIDs(request proto.Message) int {
+func (l *callLimiter) readIDs(ctx context.Context, request proto.Message) int {
 	if _, isList := request.(interface{ GetPageToken() string }); isList {
 		return listIDs
 	}
 
-	return l.cost(request)
+	return l.cost(ctx, request)
 }
 
 // cost returns how many items a request must read from the database. They count against the client's rate limits.
-func (l *callLimiter) cost(request proto.Message) (misses int) {
+func (l *callLimiter) cost(ctx context.Context, request proto.Message) (misses int) {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:
-		return l.countsCost(req, req.GetVideoId())
+		return l.countsCost(ctx, req, req.GetVideoId())
 	case *likewisev1.BatchGetCountsRequest:
-		return l.countsCost(req, req.GetVideoIds()...)
+		return l.countsCost(ctx, req, req.GetVideoIds()...)
 	case *likewisev1.WatchCountsRequest:
-		return l.cfg.Counts.Cost(countcache.Freshness{}, req.GetVideoIds()...)
+		return l.cfg.Counts.Cost(limitLoads(ctx, countcache.Freshness{}), req.GetVideoIds()...)
 	case *likewisev1.BatchGetReactionsRequest:
 		return len(req.GetVideoIds())
 	case *likewisev1.ListMyReactionsRequest:
@@ -149,12 +156,12 @@ func (l *callLimiter) cost(request proto.Message) (misses int) {
 	}
 }
 
-func (l *callLimiter) countsCost(req countsRequest, ids ...string) (misses int) {
+func (l *callLimiter) countsCost(ctx context.Context, req countsRequest, ids ...string) (misses int) {
 	freshness, err := freshnessOf(req)
 	if err != nil || req.GetOwnReaction() {
 		return len(ids)
 	}
-	return l.cfg.Counts.Cost(freshness, ids...)
+	return l.cfg.Counts.Cost(limitLoads(ctx, freshness), ids...)
 }
 
 // clientOf returns the key under which a call is rate-limited: the user, or else the network address, or else "". A

@@ -12,6 +12,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
 	"likewise/storage"
@@ -34,11 +35,26 @@ func (s *ReactionService) newHub(v visibility) *watch.Hub {
 		Load: func(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
 			return s.loadCounts(ctx, videos, v)
 		},
-		AllowLoad: func(client string) bool { return s.cfg.Limiter.AllowRefresh(client, 1) },
+		Track:     func(video storage.VideoID) watch.Tracker { return &tracker{s.cfg.Counts.Track(video), v} },
+		Polled:    s.cfg.Counts.Polled,
 		Now:       s.cfg.Clock.Now,
 		PerNode:   s.cfg.WatchStreams,
 		PerClient: s.cfg.WatchStreamsPerClient,
 	})
+}
+
+// tracker implements watch.Tracker. The hub never gets a hidden number of dislikes, so that number causes no message.
+type tracker struct {
+	countcache.Tracker
+	visibility visibility
+}
+
+func (t *tracker) Counts() *likewisev1.Counts {
+	counts, ok := t.Read()
+	if !ok {
+		return nil
+	}
+	return countsToProto(counts, t.visibility)
 }
 
 func (s *ReactionService) openStreams() (streams float64) {
@@ -48,7 +64,7 @@ func (s *ReactionService) openStreams() (streams float64) {
 	return streams
 }
 
-// Run loads the counts of the watched videos for the open streams, until ctx ends.
+// Run updates the open streams, until ctx ends.
 func (s *ReactionService) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, hub := range s.hubs {
@@ -86,10 +102,12 @@ func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)
 
-	return watch.Client{
-		Key:          cmp.Or(key, "connection "+call.RemoteAddr),
-		LimitStreams: key != "",
-		LimitLoads:   !isPrivileged(caller),
-		SignedIn:     !caller.IsGuest(),
+	client := watch.Client{Key: cmp.Or(key, "connection "+call.RemoteAddr), LimitStreams: key != ""}
+	if !isPrivileged(caller) {
+		client.ReloadRate = s.cfg.WatchReloadRate
 	}
+	if !caller.IsGuest() {
+		client.Class = watch.SignedIn
+	}
+	return client
 }

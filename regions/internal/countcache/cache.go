@@ -160,7 +160,7 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 func (c *Cache) Cost(f Freshness, videos ...string) (misses int) {
 	c.wasRead.Store(true)
 	req := c.newRequest(f)
-	canReload := !c.follower.down.Load() || !c.primary.down.Load()
+	canReload := !f.AcceptExpired && (!c.follower.down.Load() || !c.primary.down.Load())
 
 	for _, video := range videos {
 		cached := c.peek(storage.VideoID(video))
@@ -198,7 +198,7 @@ func (r *read) needsLoad() bool { return r.answer == "" }
 
 // missIfExpired makes the first read of an expired entry load the video.
 func (r *read) missIfExpired(req request) {
-	if !r.view.expired(req.arrived) {
+	if req.AcceptExpired || !r.view.expired(req.arrived) {
 		return
 	}
 

@@ -31,6 +31,8 @@ type entry struct {
 	identity string
 	// evicted is set when the cache drops the entry. The end of a load then puts the entry back.
 	evicted atomic.Bool
+	// edits counts the loads, pushes and invalidations, for a Tracker. It grows only while mu is held.
+	edits atomic.Int64
 
 	mu      sync.Mutex
 	shards  []cachedShard   // guarded by mu; one for each slot
@@ -99,6 +101,7 @@ func (e *entry) invalidate() {
 
 	e.current.freshAt = time.Time{}
 	e.current.invalidatedAt = time.Now()
+	e.edits.Add(1)
 }
 
 // push stores the counter shard from a write or a poll, and returns the resulting counts. It ignores the shard if
@@ -276,6 +279,8 @@ func (e *entry) findLocked(slot storage.Slot) *cachedShard {
 
 // sumLocked computes the counts from the shards. A sum that overflows stays at math.MaxInt64.
 func (e *entry) sumLocked() {
+	e.edits.Add(1)
+
 	v := &e.current
 	v.Likes = 0
 	v.Dislikes = 0

@@ -67,6 +67,7 @@ func (e *entry) stopFollowing() {
 	defer e.mu.Unlock()
 
 	e.epoch = 0
+	e.edits.Add(1)
 	e.stoppedAt = time.Now()
 	e.current.expiresAt = time.Time{}
 }

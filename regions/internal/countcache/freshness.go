@@ -19,6 +19,8 @@ type Freshness struct {
 	// After is the commit time from a write's consistency token. If After is not zero, the counts
 	// include that write.
 	After time.Time
+	// AcceptExpired keeps the call from reloading an expired entry whose counts are still fresh enough.
+	AcceptExpired bool
 	// LowPriority lets the loads of other calls overtake this call's loads in the queue.
 	LowPriority bool
 }

@@ -39,6 +39,8 @@ type Call struct {
 	Counted bool
 	// Guest is true for a read by a visitor, or by a client without a valid token.
 	Guest bool
+	// NearLimit is true if the client has used half of its limit on cache misses.
+	NearLimit bool
 
 	// The fields below carry Connect's values through a Chain.
 	connectRequest  connect.AnyRequest

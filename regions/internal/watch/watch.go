@@ -1,8 +1,8 @@
 // Package watch sends the newest counts of videos to many streams.
 //
-// A watcher is one open stream. One loop loads the counts of the watched videos at regular intervals; each pass
-// is called a round. A round loads a video at most once, however many watchers it has. Clients take turns to choose
-// the videos of a round, so a client with too many videos delays only its own counts.
+// A watcher is one open stream. After each poll of the count cache, one loop compares the cached counts of the watched
+// videos with their previous counts, and wakes the watchers of the changed videos. That loop never waits for the
+// database. Other goroutines reload the videos that miss the cache: see reload.go.
 //
 // Each watcher has its own goroutine, which sends the newest counts if they have changed since its last message.
 // So a slow watcher skips intermediate counts, needs no queue, and delays no other watcher.
@@ -22,10 +22,7 @@ import (
 )
 
 const (
-	// minInterval is the shortest pause between two rounds of loading the watched videos. It is a little longer than
-	// the count cache's default RefreshAfter. The cached counts are then due for a refresh in every round.
-	minInterval = 350 * time.Millisecond
-	// timePerMessage limits a busy node to about 10,000 messages per second. After a round, Run pauses for
+	// timePerMessage limits a busy node to about 10,000 messages per second. After a poll, Run pauses for
 	// timePerMessage times the number of watchers that got new counts.
 	timePerMessage = 100 * time.Microsecond
 	// keepAlive is the time between empty messages, which keep proxies from closing an idle stream.
@@ -41,14 +38,6 @@ const (
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
-	// roundSize limits the videos that Run loads in one round (one pass of its loop). With the pause of minInterval
-	// between rounds, a node loads at most about 5,000 videos per second.
-	roundSize = 2000
-	// staleRounds is how many passes of Run's loop may skip a video before the Hub's counts of the video are stale.
-	// A new stream reloads stale counts before it sends its first message.
-	staleRounds = 3
-	// loadChunk is the number of videos in one call of Config.Load.
-	loadChunk = 500
 )
 
 // Watch returns these errors when a limit on streams is reached. Their texts are sent to clients.
@@ -61,9 +50,10 @@ var (
 type Config struct {
 	// Load returns the counts or an error for each video, in the order of the videos. The Hub passes no duplicates.
 	Load func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
-	// AllowLoad is a rate limiter: it reports whether the Hub may load one more video for the client with the given
-	// key. Each call counts as one load. It must not block. The Hub ignores a refusal of a client's first load in a round.
-	AllowLoad func(key string) bool
+	// Track returns a new Tracker of a video.
+	Track func(storage.VideoID) Tracker
+	// Polled returns a channel that is closed when the count cache has ended its next poll.
+	Polled func() <-chan struct{}
 	// Now returns the database's time.
 	Now func() time.Time
 	// PerNode is the maximum number of open streams on this node. PerClient is the maximum for one client; a stream
@@ -71,16 +61,41 @@ type Config struct {
 	PerNode, PerClient int
 }
 
+// Tracker reads one video from the count cache, and never waits for the database.
+type Tracker interface {
+	// Counts returns nil if the video needs Config.Load.
+	Counts() *likewisev1.Counts
+	// Unchanged reports cheaply whether Counts would repeat its last result, apart from the as-of.
+	Unchanged(now time.Time) bool
+}
+
 // Client identifies the owner of a stream.
 type Client struct {
 	// Key names a user, a network address or a connection.
 	Key string
-	// LimitStreams says whether Config.PerClient limits this client's open streams. LimitLoads says whether the Hub
-	// calls Config.AllowLoad before Run loads a video for this client.
-	LimitStreams, LimitLoads bool
-	// SignedIn is false for a visitor, and for a client without a token. Only signed-in clients may use the last tenth
-	// of Config.PerNode, and signedInVideos. They also get the first half of each round.
-	SignedIn bool
+	// LimitStreams says whether Config.PerClient limits this client's open streams.
+	LimitStreams bool
+	// ReloadRate is how many videos a second the Hub may reload for this client's open streams. 0 means no limit.
+	ReloadRate int
+	Class      Class
+}
+
+// Class separates signed-in clients from guests. Each class has its own maxReloads.
+type Class int
+
+const (
+	// Guest is a visitor, or a client without a token.
+	Guest Class = iota
+	// SignedIn clients may also use the last tenth of Config.PerNode, and signedInVideos.
+	SignedIn
+	classes
+)
+
+// clientState sums up the open streams of one client. Hub.mu guards it.
+type clientState struct {
+	Client
+	weight int // the used part of Config.PerClient
+	videos int // a video counts once for each stream
 }
 
 // Hub holds the watched videos of a node. It is safe for concurrent use.
@@ -89,14 +104,15 @@ type Hub struct {
 
 	mu       sync.Mutex
 	topics   map[storage.VideoID]*topic // guarded by mu
+	ordered  []*topic                   // guarded by mu; the topics in the order of allocation, which is fastest to scan
 	clients  map[Client]*clientState    // guarded by mu
-	turns    []*clientState             // guarded by mu; the clients in the order of their next turns
 	watchers int                        // guarded by mu
-	round    int64                      // guarded by mu; the number of the current round
+	round    int64                      // guarded by mu; counts the calls of wake
 }
 
 // watcher is one open stream.
 type watcher struct {
+	client  *clientState
 	topics  []*topic
 	links   []link        // guarded by Hub.mu; links[i] is in the list of the watchers of topics[i]
 	changed chan struct{} // signals that a topic has a new revision
@@ -106,9 +122,18 @@ type watcher struct {
 // topic is one watched video.
 type topic struct {
 	video    storage.VideoID
-	watchers link  // guarded by Hub.mu; the head of the list, which has no watcher itself
-	round    int64 // guarded by Hub.mu; the last round that chose the video
+	watchers link // guarded by Hub.mu; the head of the list, which has no watcher itself
 	latest   atomic.Pointer[value]
+
+	// Only Run uses the following fields.
+	tracker   Tracker
+	announced int64  // the last revision for which Run has woken the watchers
+	missed    bool   // the last read missed the cache
+	settled   *value // a value that needs no message until the tracker reports a change
+
+	// Only the goroutine that reloads for a Class uses that class's elements.
+	reloadedAt [classes]time.Time
+	priority   [classes]float64
 }
 
 // link is an element of a doubly linked list of one video's watchers. A map or a slice would keep its largest size
@@ -147,29 +172,105 @@ type value struct {
 	changedAt time.Time
 }
 
+// isConfirmed reports whether the as-of of the counts is later than changedAt.
+func (v *value) isConfirmed() bool {
+	return v.outcome.GetCounts().GetAsOf().AsTime().After(v.changedAt)
+}
+
 // New returns a Hub.
 func New(cfg Config) *Hub {
 	return &Hub{cfg: cfg, topics: map[storage.VideoID]*topic{}, clients: map[Client]*clientState{}}
 }
 
-// Run loads the watched videos until ctx ends.
+// Run updates the streams after each poll, until ctx ends.
 func (h *Hub) Run(ctx context.Context) {
-	woken := 0
-	for storage.Sleep(ctx, max(minInterval, time.Duration(woken)*timePerMessage)) {
-		woken = 0
-		for chunk := range slices.Chunk(h.startRound(), loadChunk) {
-			changed := h.load(ctx, chunk)
-			woken += h.wake(changed)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	var reloaders [classes]chan []*topic
+	for class := range classes {
+		reloaders[class] = make(chan []*topic)
+		defer close(reloaders[class])
+		wg.Go(func() { h.reload(ctx, class, reloaders[class]) })
+	}
+
+	for polled := h.cfg.Polled(); ; {
+		select {
+		case <-polled:
+			polled = h.cfg.Polled()
+		case <-ctx.Done():
+			return
 		}
+
+		changed, misses := h.readCache()
+		for _, reloader := range reloaders {
+			select {
+			case reloader <- misses:
+			default: // the previous reload is still running
+			}
+		}
+
+		woken := h.wake(changed)
+		storage.Sleep(ctx, time.Duration(woken)*timePerMessage)
 	}
 }
 
-// wake tells each stream that watches one of the topics to send new counts. It returns the number of streams that it
-// woke for the first time in the current pass of Run's loop.
+// readCache stores the cached counts of the watched videos. It returns the topics whose streams need a message, and
+// the topics that miss the cache.
+func (h *Hub) readCache() (changed, misses []*topic) {
+	h.mu.Lock()
+	h.ordered = slices.DeleteFunc(h.ordered, func(t *topic) bool { return t.watchers.next == nil })
+	topics := h.ordered // other goroutines only append
+	h.mu.Unlock()
+
+	now := time.Now()
+	for _, t := range topics {
+		old := t.latest.Load()
+		if old == nil {
+			continue // a new stream is loading the video
+		}
+
+		if !t.tracker.Unchanged(now) || old != t.settled {
+			needsMessage := t.readCache(old, h.cfg.Now)
+			if needsMessage {
+				changed = append(changed, t)
+			}
+		}
+		if t.missed {
+			misses = append(misses, t)
+		}
+	}
+	return changed, misses
+}
+
+// readCache replaces old by the video's cached counts, and reports whether the video's streams need a message.
+func (t *topic) readCache(old *value, now func() time.Time) (needsMessage bool) {
+	counts := t.tracker.Counts()
+	t.missed = counts == nil
+
+	next := old
+	if !t.missed {
+		outcome := &likewisev1.CountsOutcome{VideoId: string(t.video), Outcome: &likewisev1.CountsOutcome_Counts{Counts: counts}}
+		next = t.publish(old, outcome, now())
+	}
+
+	// If a concurrent load has stored another value than next, Run reads the video again after the next poll.
+	if t.missed || next.isConfirmed() {
+		t.settled = next
+	}
+
+	revision := t.latest.Load().revision
+	needsMessage = revision != t.announced
+	t.announced = revision
+	return needsMessage
+}
+
+// wake tells each stream that watches one of the topics to send new counts. It returns the number of these streams.
 func (h *Hub) wake(topics []*topic) (woken int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
+	h.round++
 	for _, t := range topics {
 		for l := t.watchers.next; l != nil; l = l.next {
 			w := l.watcher
@@ -187,10 +288,10 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 	return woken
 }
 
-// load loads and stores the counts of the topics (watched videos), and returns the topics whose streams need a
-// message. If ctx has ended, load stores nothing. Otherwise one stream's cancellation error would be sent to all
+// load loads and stores the counts of the topics (watched videos). It wakes no stream, so that only Run sets the rate of
+// messages. If ctx has ended, load stores nothing. Otherwise one stream's cancellation error would be sent to all
 // streams that watch the same video.
-func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
+func (h *Hub) load(ctx context.Context, topics []*topic) {
 	videos := make([]storage.VideoID, len(topics))
 	before := make([]*value, len(topics))
 	for i, t := range topics {
@@ -200,39 +301,41 @@ func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
 
 	outcomes := h.cfg.Load(ctx, videos)
 	if ctx.Err() != nil {
-		return nil
+		return
 	}
 
 	for i, t := range topics {
-		needsMessage := t.publish(before[i], outcomes[i], h.cfg.Now())
-		if needsMessage {
-			changed = append(changed, t)
-		}
+		t.publish(before[i], outcomes[i], h.cfg.Now())
 	}
-	return changed
 }
 
-// publish stores outcome (counts or an error) as the video's latest value, and reports whether the video's streams
-// need a message. old is the value from before the load. If another load has replaced old, publish does nothing.
-func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.Time) bool {
-	if old == nil {
-		return t.latest.CompareAndSwap(nil, &value{outcome, 1, now})
+// publish stores outcome (counts or an error) as the video's latest value, and returns that value. old is the value
+// from before the outcome was read. If another goroutine has replaced old, publish stores nothing.
+func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.Time) *value {
+	next := &value{outcome, 1, now}
+	if old != nil {
+		next = old.successor(outcome, now)
 	}
 
-	next := &value{outcome, old.revision, old.changedAt}
-	was := old.outcome.GetCounts()
+	t.latest.CompareAndSwap(old, next)
+	return next
+}
+
+// successor returns the value of a newer outcome. The value has a new revision if the video's streams need a message.
+func (v *value) successor(outcome *likewisev1.CountsOutcome, now time.Time) *value {
+	next := &value{outcome, v.revision, v.changedAt}
+	was := v.outcome.GetCounts()
 	is := outcome.GetCounts()
+
 	switch {
 	case is.GetLikes() != was.GetLikes(), is.GetDislikes() != was.GetDislikes(), is.GetDisabled() != was.GetDisabled(),
-		outcome.GetError().GetCode() != old.outcome.GetError().GetCode():
+		outcome.GetError().GetCode() != v.outcome.GetError().GetCode():
 		next.revision++
 		next.changedAt = now
-	case is.GetAsOf().AsTime().After(old.changedAt) && !was.GetAsOf().AsTime().After(old.changedAt):
+	case next.isConfirmed() && !v.isConfirmed():
 		next.revision++
 	}
-
-	stored := t.latest.CompareAndSwap(old, next)
-	return stored && next.revision != old.revision
+	return next
 }
 
 // Watch sends the counts of all videos in one message, and then each change, until ctx ends or send
@@ -244,8 +347,7 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 	}
 	defer h.leave(client, w)
 
-	changed := h.load(ctx, h.outdated(w.topics))
-	h.wake(changed)
+	h.load(ctx, w.topics)
 
 	idle := time.NewTicker(keepAlive)
 	defer idle.Stop()
@@ -267,13 +369,6 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 		}
 	}
 	return errors.Join(err, context.Cause(ctx))
-}
-
-// outdated returns the topics (watched videos) that have no counts yet, or that Run has not loaded recently.
-func (h *Hub) outdated(topics []*topic) []*topic {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(topics), func(t *topic) bool { return t.latest.Load() != nil && h.round-t.round <= staleRounds })
 }
 
 // takeNew returns the outcomes (counts or errors) that a stream has not sent yet. sent[i] is the last revision
@@ -300,11 +395,13 @@ func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 		return nil, err
 	}
 
+	now := time.Now()
 	w := &watcher{topics: make([]*topic, len(videos)), links: make([]link, len(videos)), changed: make(chan struct{}, 1)}
 	for i, video := range videos {
 		if h.topics[video] == nil {
 			video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
-			h.topics[video] = &topic{video: video}
+			h.topics[video] = &topic{video: video, tracker: h.cfg.Track(video), announced: 1, reloadedAt: [classes]time.Time{now, now}}
+			h.ordered = append(h.ordered, h.topics[video])
 		}
 		w.topics[i] = h.topics[video]
 		w.links[i].watcher = w
@@ -313,9 +410,11 @@ func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 
 	if h.clients[client] == nil {
 		h.clients[client] = &clientState{Client: client}
-		h.turns = append(h.turns, h.clients[client])
 	}
-	h.clients[client].add(w)
+	w.client = h.clients[client]
+	w.client.weight += weight(len(videos))
+	w.client.videos += len(videos)
+
 	h.watchers++
 	return w, nil
 }
@@ -324,7 +423,7 @@ func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
 	streamLimit := h.cfg.PerNode - h.cfg.PerNode/10
 	videoLimit := maxVideos
-	if client.SignedIn {
+	if client.Class == SignedIn {
 		streamLimit = h.cfg.PerNode
 		videoLimit += signedInVideos
 	}
@@ -348,8 +447,9 @@ func (h *Hub) leave(client Client, w *watcher) {
 	defer h.mu.Unlock()
 
 	h.watchers--
-	h.clients[client].remove(w)
-	if len(h.clients[client].watchers) == 0 {
+	w.client.weight -= weight(len(w.topics))
+	w.client.videos -= len(w.topics)
+	if w.client.weight == 0 {
 		delete(h.clients, client)
 	}
 
