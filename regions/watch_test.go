@@ -65,7 +65,10 @@ func TestStreamShowsLikeSoonBesideHostileStreams(t *testing.T) {
 			})
 
 			likes := <-shown
-			time.Sleep(11 * time.Second) // only the open streams keep the polls running
+			loads := n.store.Counts.Load()
+			time.Sleep(12 * time.Second)
+			require.Equal(t, loads, n.store.Counts.Load(), "open streams keep the polls running, so no count expires")
+
 			n.store.PollsFail.Store(tt.pollsFail)
 
 			for before := range int64(2) {
