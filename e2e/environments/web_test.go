@@ -38,7 +38,11 @@ func TestButtonInChromium(t *testing.T) {
 	}
 	public := start("--visitors")
 	private := start("--private-counts")
-	stale := start("--counts-max-age", "10m", "--counts-max-stale", "10m")
+
+	standby := storagetest.Standby(t)
+	require.NoError(t, standby.PauseReplay(t.Context()))
+	stale := start("--follower-url", storagetest.StandbyURL(t, standby, databaseURL), "--counts-max-age", "10m", "--counts-max-stale", "10m")
+
 	hidden, off := start("--visitors", "--dislikes", "hidden"), start("--visitors", "--dislikes", "off")
 	claim := start("--jwt-user-claim", "oid")
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `

@@ -2,6 +2,7 @@
 import type { Counts, Reaction } from '../likewise';
 import { abortable, open, randomId, request, StatusError, statusOf } from './http';
 import type { Tokens } from './tokens';
+import { RecentWrites } from './writes';
 
 const maxIdBytes = 255;
 const maxIds = 100;
@@ -24,6 +25,7 @@ export interface Outcome {
 export interface WriteReply {
   counts?: WireCounts;
   committedAt?: string;
+  consistencyToken?: string;
   previousReaction?: string;
 }
 
@@ -73,11 +75,14 @@ export function batches(ids: string[]): string[][] {
 }
 
 export class Api {
+  readonly writes: RecentWrites;
   canDislike = true;
   canStream = true;
   #privateCounts = false;
 
-  constructor(readonly url: string, readonly tokens: Tokens) {}
+  constructor(readonly url: string, readonly tokens: Tokens) {
+    this.writes = new RecentWrites(url);
+  }
 
   write(id: string, intent: Intent, signal: AbortSignal): Promise<WriteReply> {
     return this.#withToken(async (token) => {
@@ -102,7 +107,7 @@ export class Api {
 
   /** Reads counts together with the user's reactions, if there is a user. */
   readOwn(ids: string[]) {
-    return this.#withToken((token) => this.#batchGet(query(ids) + (token ? '&ownReaction=true' : ''), token));
+    return this.#withToken((token) => this.#batchGet(query(ids) + (token ? `&ownReaction=true${this.writes.parameters()}` : ''), token));
   }
 
   readCounts(ids: string[]) {
@@ -155,7 +160,11 @@ export class Api {
   async #vote(id: string, action: Reaction, idempotencyKey: string, token: string, init: RequestInit): Promise<WriteReply> {
     const headers = { ...bearer(token), 'Content-Type': 'application/json' };
     const body = JSON.stringify({ content_id: id, action, idempotencyKey });
-    return JSON.parse(await request(`${this.url}/v1/votes`, { ...init, method: 'POST', headers, body }));
+
+    this.writes.save(idempotencyKey);
+    const reply: WriteReply = JSON.parse(await request(`${this.url}/v1/votes`, { ...init, method: 'POST', headers, body }));
+    this.writes.save(idempotencyKey, reply);
+    return reply;
   }
 
   async #batchGet(parameters: string, token?: string): Promise<Outcome[]> {

@@ -80,6 +80,7 @@ export class Client implements types.Client {
       for (const outcome of message.outcomes) this.#videos.get(outcome.videoId)?.receiveLive(outcome);
     } else if ('id' in message) {
       if (!this.#api.tokens.current) this.#api.tokens.expire(); // the other tab has a token
+      this.#api.writes.noteOtherTab();
       this.#videos.get(message.id)?.receiveOtherTab(message.type);
     }
   }

@@ -5,14 +5,12 @@
 import type { Counts, Reaction, Video, View } from '../likewise';
 import type { Api, Intent, Outcome, WireCounts } from './api';
 import { abortable, backoff, isOffline, isTemporary, randomId, sleep, StatusError, statusOf, untilOnline } from './http';
+import { sortable } from './writes';
 
 const maxAttempts = 5;
 const maxPending = 20_000; // counted from the last click
 const maxRetryAfter = 5000; // if the node asks for a longer wait, the click fails at once
 const otherTabTimeout = 30_000; // a closed tab never reports the end of its write
-
-/** Pads an RFC 3339 time in UTC, so that strings compare like times. Date would drop the microseconds. */
-const sortable = (time = '') => time.slice(0, 19) + time.slice(20, -1).padEnd(9, '0');
 
 const isInactive = (error: unknown) => [409, 410].includes(statusOf(error));
 

@@ -190,13 +190,35 @@ describe('like-button', { concurrency: 3 }, () => {
     await until(() => visit.streams.size, 1);
   });
 
-  scenario("a node with a stale cache shows the user's reaction from another node", async (visit) => {
-    visit.node = staleNode;
-    const page = await openReady(visit);
-    await visit.likeAs('bob');
+  // Another node takes the click, and the standby of staleNode never replays the click.
+  for (const [name, lastParameter, prepare] of [
+    ['with its consistency token', /allowStaleOwnReaction=true&consistencyToken=[\w-]+$/, () => {}],
+    ['whose reply is held back', /&ownReaction=true$/, (visit) => (visit.holdReplies = true)],
+    ['with a full storage', /&ownReaction=true$/, (visit) => visit.context.addInitScript(() => {
+      Storage.prototype.setItem = () => { throw new DOMException('full', 'QuotaExceededError'); };
+    })],
+  ]) {
+    scenario(`behind a lagging standby, a reload and a new tab show a click ${name}`, async (visit) => {
+      await prepare(visit);
+      const page = await openReady(visit);
+      await click(page, 'like');
+      await until(visit.storedReaction, 'LIKE');
+      await shows(page, visit.holdReplies ? '1/0 like pending' : '1/0 like ready');
+
+      visit.node = staleNode;
+      await page.reload();
+      await shows(page, '1/0 like ready');
+      await shows(await visit.open(), '1/0 like ready');
+      assert.match(visit.requests.findLast((line) => /^GET.*ownReaction/.test(line)), lastParameter);
+    });
+  }
+
+  scenario("behind a lagging standby, a page does not yet show another device's click", async (visit) => {
     await visit.likeAs('ann');
-    await page.reload();
-    await shows(page, '2/0 like ready');
+    visit.node = staleNode;
+    const reply = visit.context.waitForEvent('response', (response) => response.url().endsWith('allowStaleOwnReaction=true'));
+    await openReady(visit);
+    assert.equal((await (await reply).json()).outcomes[0].ownReaction.reaction, 'NONE');
   });
 
   scenario('a disabled or deleted video disables the button', async (visit) => {

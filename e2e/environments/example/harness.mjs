@@ -68,6 +68,7 @@ class Visit {
   token = () => mint('ann');
   latency = () => 0;
   lostReplies = 0;
+  holdReplies = false; // the proxy never passes on the reply to a write
   // The proxy answers each POST to this path with status 429, and asks for a wait of an hour.
   refusedPath = '';
   requests = [];
@@ -98,6 +99,7 @@ class Visit {
     await delay(oneWay);
     const upstream = httpRequest(this.node + url, { method, headers, agent: false }, async (reply) => {
       await delay(oneWay);
+      if (method === 'POST' && this.holdReplies) return upstream.destroy();
       if (method === 'POST' && url === '/v1/votes' && this.lostReplies-- > 0) response.destroy();
       if (response.destroyed) return upstream.destroy();
       // Close each connection. If a reused connection closed, Chromium would repeat the request and hide the lost reply.
