@@ -122,6 +122,7 @@ type conn struct {
 	opening   []byte        // the first bytes, up to the length of the preface
 	frames    *frameScanner // nil unless the connection is HTTP/2
 	following int           // frames since the last request began
+	padded    int           // DATA frames with padding so far
 	message   int           // the size of the current frame with its continuations
 
 	// Budget.mu guards these fields.
@@ -266,6 +267,11 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	}
 	if kind == dataFrame {
 		c.addUnreadLocked(min(size, maxRecordBytes))
+	}
+	if kind == dataFrame && c.frames.header[4]&paddedFlag != 0 {
+		// net/http refunds padding with a WINDOW_UPDATE frame. Behind a blocked reply, those frames queue without a limit.
+		c.padded++
+		c.keepLocked(fieldBytes * c.padded)
 	}
 	if c.writing.Load() { // net/http queues its answer, such as that to a PING, until the client reads
 		c.setLocked(&c.queued, c.queued+fieldBytes)

@@ -67,6 +67,9 @@ func (s *frameScanner) scan(input []byte) bool {
 		if s.offset == 0 && s.header[3] == headersFrame && s.header[4]&paddedFlag != 0 {
 			s.from++
 			s.to -= int(input[0])
+			if s.from > s.to {
+				return false // net/http would skip this header's continuations, and the two HPACK tables would differ
+			}
 		}
 
 		n := min(len(input), s.size-s.offset)
