@@ -30,3 +30,20 @@ func TestFrameScannerCountsOnlyHeaderFields(t *testing.T) {
 		require.False(t, scanner.scan(frame(continuationFrame, 0, fields(1)...)))
 	}
 }
+
+func TestFrameScannerRefusesPaddingBeyondItsFrame(t *testing.T) {
+	t.Parallel()
+	scanner := frameScanner{onFrame: func(byte, int) {}}
+	scanner.countFields()
+	require.False(t, scanner.scan([]byte{0, 0, 1, headersFrame, paddedFlag, 0, 0, 0, 1, 1}))
+}
+
+func TestPaddedBodyFramesStayCharged(t *testing.T) {
+	t.Parallel()
+	c := &conn{Conn: remoteConn{}, budget: New(nil, nil)}
+	require.True(t, c.budget.admit(c))
+	c.frames = &frameScanner{onFrame: c.chargeFrame}
+
+	c.frames.scan(bytes.Repeat([]byte{0, 0, 1, dataFrame, paddedFlag, 0, 0, 0, 1, 0}, 1000))
+	require.Positive(t, c.held)
+}
