@@ -131,7 +131,7 @@ func reportPageLatency(b *testing.B, api likewisev1connect.ReactionServiceClient
 	require.NoError(b, writes.Wait())
 }
 
-// reportLatency runs the calls that prepare returns at random times, in an open loop. A call's latency counts from the
+// reportLatency starts calls at random times, in an open loop. prepare builds each call. A call's latency counts from the
 // time at which the call was due, so a stall cannot hide the calls that it delays.
 func reportLatency(b *testing.B, prepare func(*rand.Rand) (call func() error)) {
 	const perSecond = 150

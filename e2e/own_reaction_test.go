@@ -62,7 +62,7 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	body, _ := requireHTTP(t, http.StatusOK, ann, getCat)
 	require.Contains(t, body, "countsMayLackOwnReaction")
 	requireHTTP(t, http.StatusServiceUnavailable, ann, getCat+"&maxStaleness=3000s")
-	requireHTTP(t, http.StatusOK, ann, getCat+"&allowStaleOwnReaction=true&consistencyToken=AQEAAAAAAAAA") // from the year 4253
+	requireHTTP(t, http.StatusOK, ann, getCat+"&allowStaleOwnReaction=true&consistencyToken=AQEAAAAAAAAA") // a token of the year 4253
 }
 
 // R15: the node's cache and the primary have Ann's like, but the paused standby lacks it.

@@ -1,6 +1,6 @@
 package storage
 
-// Position tells which updates of counts and of video states a snapshot includes. Each element only grows, as long
+// Position identifies the updates of counts and of video states that a snapshot includes. Each element only grows, as long
 // as the database keeps its identity. Callers must not interpret or change the elements. nil means no position.
 type Position []int64
 

@@ -82,6 +82,10 @@ func (b *bench) runWrk(ctx context.Context, t *target, l load, duration time.Dur
 func readVideos(ctx context.Context, targets []*target, l load, count int) error {
 	const pageSize = 100
 
+	if !l.isPage() {
+		return nil
+	}
+
 	var readers errgroup.Group
 	readers.SetLimit(8)
 
@@ -92,7 +96,7 @@ func readVideos(ctx context.Context, targets []*target, l load, count int) error
 		}
 
 		for _, t := range targets {
-			if t.opsAddr != "" && l.isPage() {
+			if t.isLikewise() {
 				readers.Go(func() error {
 					_, err := call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?"+query.Encode(), "", "")
 					return err
@@ -171,7 +175,7 @@ func (b *bench) verify(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 
-		if t.opsAddr != "" {
+		if t.isLikewise() {
 			err = b.postgres.Exec(ctx, t.databaseName, recountLikewise)
 		} else {
 			_, err = call(ctx, http.MethodGet, t.addr+"/verify", "", "")

@@ -51,6 +51,8 @@ type target struct {
 	databaseName string // in PostgreSQL; empty for Redis
 }
 
+func (t *target) isLikewise() bool { return t.opsAddr != "" }
+
 // start starts the databases and the services. The caller must call close, also after an error.
 func (b *bench) start(ctx context.Context) (err error) {
 	if b.dir, err = os.MkdirTemp("", "likewise-compare"); err != nil {
@@ -97,7 +99,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 		}
 
 		command := []string{"/proc/self/exe", "-serve", t.name, t.addr, database}
-		if t.opsAddr != "" {
+		if t.isLikewise() {
 			binary := map[string]string{"likewise": b.likewise, "baseline": b.baseline}[t.name]
 			command = []string{binary, "serve", "--region", "eu", "--listen", t.addr, "--ops-listen", t.opsAddr, "--database-url", database}
 		}

@@ -25,7 +25,7 @@ import (
 const trimLog = `DELETE FROM changes AS c USING cursors AS k
 	WHERE k.name = 'counts' AND k.slot = c.slot AND (k.as_of = 'infinity' OR c.log_offset < k.next_offset)`
 
-// One node writes, and another node reads through two standbys with different lag. The nodes do not know each other,
+// One node writes, and another node reads through two standbys with different lag. The nodes are not in one cluster,
 // so only the poll updates a cached count. A video gets a like only every few seconds, so a lost update stays visible.
 func TestCountCacheHasCorrectAsOfBehindTwoStandbys(t *testing.T) {
 	for _, counting := range []string{"sync", "async"} {

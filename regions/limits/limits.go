@@ -202,7 +202,7 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 }
 
 // Read applies the limits Config.Calls and Config.CacheMisses to one read request. The parameter cacheMisses is the
-// number of requested videos that are not cached. Read returns a *storage.LimitError if the client exceeds either
+// number of requested videos that need a load. Read returns a *storage.LimitError if the client exceeds either
 // limit.
 func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) error {
 	if wait := l.calls.take(client, 1).wait; wait > 0 {

@@ -112,7 +112,7 @@ func recordPublicCalls(t *testing.T, mode string, claims *auth.Claims, others st
 	return replies
 }
 
-// record sends a request, and reads the reply for at most eight polls of a stream.
+// record sends a request, and reads the reply for at most two seconds, because a stream never ends.
 func (n *node) record(t *testing.T, transport *http.Transport, r rawRequest) recordedReply {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

@@ -72,8 +72,9 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		for i, d := range report.Drifts {
 			slots = append(slots, d.CounterSlot)
 			if guard.RepairNumber {
+				notifyNodes := i == 0 // one record is enough to make the nodes reload the video
 				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
-					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor, i == 0)
+					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor, notifyNodes)
 			}
 			corrections[storage.ShardKey{Video: report.Video, Slot: d.CounterSlot}] = d.Recount.Minus(d.Stored)
 		}

@@ -108,7 +108,7 @@ func TestStalePageUsesStandbyOnlyIfItIsFreshEnough(t *testing.T) {
 		p.User = "bob"
 		p.Cached[0] = storage.CachedTimes{AsOf: liked, ChangedAt: disliked}
 	})
-	require.Equal(t, liked, got.Counts.AsOf, "the as-of does not tell Bob of the dislike")
+	require.Equal(t, liked, got.Counts.AsOf, "the as-of does not reveal the dislike to Bob")
 
 	read(storage.Dislike, func(p *storage.Page) { p.Token = disliked })
 	read(storage.Dislike, func(p *storage.Page) { p.FollowerAfter = paused })

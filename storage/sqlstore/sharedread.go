@@ -42,13 +42,13 @@ func (k reactionKeys) arguments(more []any) []any {
 	return append([]any{k.slots, k.videos, k.users}, more...)
 }
 
-// reactionRow is the result of a statement for one key. A statement sets the fields that its columns name.
+// reactionRow is the result of a statement for one key. Each column sets the field of the same name.
 type reactionRow struct {
 	Place int // the key's position in the statement, from 1
 	storage.VideoReaction
 	// WrittenAt is the start of the transaction that last wrote the reaction, or zero if the reaction has no row.
 	WrittenAt pgtype.Timestamptz
-	// SnapshotTime is a time before which the statement has missed no acknowledged write. A standby that must not be
+	// The statement's snapshot includes every write acknowledged before SnapshotTime. A standby that must not be
 	// used returns NULL, which fails the scan.
 	SnapshotTime time.Time
 

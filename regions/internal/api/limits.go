@@ -106,7 +106,7 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	misses := l.cost(ctx, call.Request)
 	if misses > 0 && !l.cfg.Limiter.HasSpareMisses(client, misses) {
 		call.NearLimit = true
-		misses = l.cost(ctx, call.Request) // without the expired counts that the client now accepts
+		misses = l.cost(ctx, call.Request) // with NearLimit, an expired count is no longer a miss
 	}
 
 	return l.cfg.Limiter.Read(ctx, client, misses)
@@ -118,7 +118,7 @@ func isPrivileged(caller auth.Caller) bool {
 }
 
 // limitLoads adds the limits of the call's client to freshness. The loads of a client that is not signed in get a low
-// priority. A client near its limit gets older counts, so that its polling causes no refusal.
+// priority. A client near its limit on cache misses accepts expired counts, so that repeated reads do not exceed the limit.
 func limitLoads(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok {
 		freshness.LowPriority = call.Guest

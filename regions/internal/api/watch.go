@@ -43,7 +43,7 @@ func (s *ReactionService) newHub(v visibility) *watch.Hub {
 	})
 }
 
-// tracker implements watch.Tracker. The hub never gets a hidden number of dislikes, so that number causes no message.
+// tracker implements watch.Tracker. It omits hidden dislikes from the counts, so a hidden dislike causes no message.
 type tracker struct {
 	countcache.Tracker
 	visibility visibility

@@ -43,7 +43,7 @@ type Counts struct {
 // Result holds the counts of one video, or the error that [Cache.Get] would return for the video.
 type Result struct {
 	Counts Counts
-	// ChangedAt is described at storage.CachedTimes.
+	// ChangedAt is a database time. A follower's snapshot with a later time has every write that Counts includes.
 	ChangedAt time.Time
 	Err       error
 }
@@ -67,10 +67,10 @@ type Cache struct {
 	entries           *otter.Cache[storage.VideoID, *entry]
 	follower, primary *source
 
-	wasRead  atomic.Bool // a client has read since the last poll
-	position atomic.Pointer[logPosition]
-	lastPoll atomic.Pointer[finishedPoll]
-	polled   atomic.Pointer[chan struct{}]
+	wasRead  atomic.Bool                   // a client has read since the last poll
+	position atomic.Pointer[logPosition]   // a poll sets position before it pushes its changes
+	lastPoll atomic.Pointer[finishedPoll]  // a poll sets lastPoll after it has pushed its changes
+	polled   atomic.Pointer[chan struct{}] // see Polled
 
 	mu      sync.Mutex
 	pinned  map[storage.VideoID]*entry // guarded by mu; entries with a load, which must survive an eviction

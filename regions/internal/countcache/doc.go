@@ -8,11 +8,12 @@
 //
 // While clients read, [Cache.Run] polls the follower's change log, and pushes the changed counter shards into the
 // entries. An entry that has missed no change follows the log: it gets each poll's as-of without a load.
+// An epoch is a series of polls that have missed no change. It is unrelated to the topology's epoch.
 //
 //   - An entry starts to follow if its load covers the position that the polls had reached before the load.
 //   - A poll that does not cover the last position comes from a standby with more lag, and is ignored.
 //   - A gap (a restore, a trimmed log, too many changes) starts a new epoch, which no existing entry follows.
-//   - One entry stops following after a repair, a change of the video's state, an eviction, or about ten minutes.
+//   - A single entry stops following after a repair, a change of the video's state, an eviction, or about ten minutes.
 //
 // An entry that no poll renews expires within a second. The next call skips step 1 below, and loads the video.
 //

@@ -119,7 +119,7 @@ func (e *entry) push(shard storage.CounterShard, seenAt time.Time) view {
 	changed := cached == nil || cached.CounterShard != shard
 
 	cached = e.mergeShardLocked(shard, seenAt)
-	cached.predatesLoad = bySource[bool]{} // even if the shard was cached, because no poll pushes it again
+	cached.predatesLoad = bySource[bool]{} // an in-flight load must not remove the shard, because no poll pushes it again
 	if changed {
 		e.sumLocked()
 	}

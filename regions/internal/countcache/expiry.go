@@ -13,7 +13,7 @@ const (
 	// can share their next query too.
 	minLifetime = 600 * time.Millisecond
 	maxLifetime = 900 * time.Millisecond
-	// followedLifetimes is for how many lifetimes after its load an entry follows the change log: 8 to 12 minutes.
+	// followedLifetimes times an entry's lifetime is how long the entry follows the change log after a load: 8 to 12 minutes.
 	// The next load shows a correction by SQL, which is not in the log.
 	followedLifetimes = 800
 )
@@ -51,7 +51,8 @@ func (e *entry) follow(poll *finishedPoll) {
 	v := &e.current
 	v.expiresAt = storage.Later(v.expiresAt, poll.renewedAt.Add(e.lifetime))
 
-	// The two clocks disagree if the database's clock was set back. The entry then ages until a load resets its times.
+	// If the database's clock was set back, a later poll has an earlier snapshotTime. The entry then keeps its
+	// times until the next load.
 	if poll.freshAt.After(v.freshAt) && poll.snapshotTime.After(v.snapshotTime) {
 		v.AsOf = storage.Later(v.AsOf, poll.AsOf)
 		v.Source = poll.Source
@@ -72,7 +73,7 @@ func (e *entry) stopFollowing() {
 	e.current.expiresAt = time.Time{}
 }
 
-// claimReload reports whether the entry has expired, and if so, extends its life. So only one of many concurrent
+// claimReload reports whether the entry has expired, and if so, postpones the expiry. So only one of many concurrent
 // calls waits for the load.
 func (e *entry) claimReload(now time.Time) bool {
 	e.mu.Lock()

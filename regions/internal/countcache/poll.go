@@ -14,8 +14,8 @@ const (
 	idleAfter = 10 * time.Second
 	// maxPollChanges limits the changes that one poll reads. After a longer backlog, all entries are loaded again.
 	maxPollChanges = 10_000
-	// maxChangeRate is the number of changes per second at which polls cost as much as loading about 100 pages a second:
-	// see deploy/docs/count-cache.md. Above it, polls only measure the rate, until the rate is below half of maxChangeRate.
+	// maxChangeRate is the number of changes per second above which polls only count the changes, and entries expire.
+	// Polls read the changes again below half of that rate. deploy/docs/count-cache.md has the measurements.
 	maxChangeRate = 5000
 	// rateWindow is the time over which the rate of changes is averaged, so that a short burst does not empty the cache.
 	rateWindow = 2 * time.Second
@@ -31,15 +31,15 @@ type logPosition struct {
 // epochOf returns the epoch that a loaded entry may follow, or 0. p is the position from before the load's query.
 // The polls push only the changes after p, so the load must include all changes up to p.
 func (p *logPosition) epochOf(loaded storage.CountShards) int64 {
-	sameServer := loaded.Source == storage.Primary && p.snapshot.Source == storage.Primary
-	covers := sameServer || loaded.Position.Covers(p.snapshot.Position) || !guard.LoadCovers
+	bothFromPrimary := loaded.Source == storage.Primary && p.snapshot.Source == storage.Primary
+	covers := bothFromPrimary || loaded.Position.Covers(p.snapshot.Position) || !guard.LoadCovers
 	if covers && loaded.Identity == p.snapshot.Identity {
 		return p.epoch
 	}
 	return 0
 }
 
-// finishedPoll holds the times of a poll that has pushed all its changes. They apply to each entry that follows the epoch.
+// finishedPoll holds the times of a poll that has pushed all its changes. Each entry of the epoch gets these times.
 type finishedPoll struct {
 	view  // without counts
 	epoch int64
@@ -100,8 +100,11 @@ func (p *poller) poll(ctx context.Context, started time.Time) (outcome string) {
 
 	sameLog := last.epoch > 0 && next.snapshot.Identity == last.snapshot.Identity
 	covers := next.snapshot.Position.Covers(last.snapshot.Position) || !guard.PollCovers
+
+	// An earlier position normally comes from a standby with more lag. But if the snapshot is much later than the
+	// last snapshot, the database has lost changes, and a new epoch must start.
 	if sameLog && !covers && next.snapshot.SnapshotTime().Sub(last.snapshot.SnapshotTime()) < maxClockSkew {
-		return "behind" // a standby with more lag has answered; in a much later snapshot, the log itself has gone back
+		return "behind"
 	}
 
 	outcome = "ok"
@@ -122,7 +125,7 @@ func (p *poller) poll(ctx context.Context, started time.Time) (outcome string) {
 	return outcome
 }
 
-// pushChanges updates the entries of the changed videos. Its look-ups do not protect an entry from eviction.
+// pushChanges updates the entries of the changed videos. Its lookups do not protect an entry from eviction.
 func (p *poller) pushChanges(changes storage.CountChanges) {
 	for _, video := range changes.Reload {
 		if cached, ok := p.entries.GetEntryQuietly(video); ok {

@@ -6,8 +6,8 @@ import (
 	"likewise/storage"
 )
 
-// trackedLifetimes is how many lifetimes a Tracker waits between two look-ups of an unchanged entry: 6 to 9 s.
-// The look-ups protect the entry from eviction, and notice the end of followedLifetimes.
+// trackedLifetimes times an entry's lifetime is the interval at which a Tracker looks up an unchanged entry: 6 to 9 s.
+// A lookup protects the entry from eviction, and detects that the entry is due for its periodic reload.
 const trackedLifetimes = 10
 
 // Tracker reads one video's cached counts repeatedly, and starts no load. It is not safe for concurrent use.
@@ -56,10 +56,14 @@ func (t *Tracker) Unchanged(now time.Time) bool {
 	if !t.cache.wasRead.Load() { // an atomic store for each video would be slow
 		t.cache.wasRead.Store(true)
 	}
-	return now.Before(t.validUntil) && t.epoch == t.cache.renewedEpoch(now) && t.edits == t.entry.edits.Load() && !t.entry.evicted.Load()
+
+	if !now.Before(t.validUntil) || t.epoch != t.cache.renewedEpoch(now) {
+		return false
+	}
+	return t.edits == t.entry.edits.Load() && !t.entry.evicted.Load()
 }
 
-// renewedEpoch returns the epoch whose entries the polls keep from expiring, or -1 if the polls fail or lag.
+// renewedEpoch returns the last poll's epoch. It returns -1 if that epoch's entries may have expired, because polls fail or lag.
 func (c *Cache) renewedEpoch(now time.Time) int64 {
 	if poll := c.lastPoll.Load(); now.Before(poll.renewedAt.Add(minLifetime)) {
 		return poll.epoch

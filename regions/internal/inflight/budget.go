@@ -52,8 +52,8 @@ const (
 	maxPause = 500 * time.Millisecond
 	// maxConns limits the connections of a network that is known not to be a proxy. The limit admits a large school.
 	maxConns = 1000
-	// maxLingering is the number of a network's ending HTTP/2 connections from which the server closes new HTTP/2 connections.
-	// After a GOAWAY frame, net/http can keep a connection in memory for a second, even if the socket is closed.
+	// maxLingering limits a network's lingering HTTP/2 connections. After a GOAWAY frame, net/http can keep a connection in
+	// memory for a second, even if the socket is closed. At the limit, the server closes the network's new HTTP/2 connections.
 	maxLingering = 100
 
 	// pressureTime is how long UnderPressure remembers a pause or a dropped connection.
@@ -78,7 +78,7 @@ type Budget struct {
 type network struct {
 	prefix      netip.Prefix
 	share, held int         // bytes
-	conns       int         // that net/http has not released
+	conns       int         // connections that net/http has not released
 	lingering   int         // see maxLingering
 	pause       *time.Timer // not nil while held exceeds share
 	resumed     *sync.Cond  // signals the end of a pause

@@ -10,8 +10,6 @@ import (
 // The wire format of HTTP/2 (RFC 9113).
 const (
 	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-	// goAwayHeader precedes the last stream's id and an error code, each of four bytes.
-	goAwayHeader = "\x00\x00\x08\x07\x00\x00\x00\x00\x00"
 
 	dataFrame         = 0
 	headersFrame      = 1
@@ -115,5 +113,6 @@ func (s *frameScanner) startFrame() {
 
 // goAwayFrame announces the end of a connection, without an error. The server has started no stream after lastStream.
 func goAwayFrame(lastStream uint32) []byte {
-	return append(binary.BigEndian.AppendUint32([]byte(goAwayHeader), lastStream), 0, 0, 0, 0)
+	header := []byte{0, 0, 8, goAway, 0, 0, 0, 0, 0}
+	return append(binary.BigEndian.AppendUint32(header, lastStream), 0, 0, 0, 0)
 }

@@ -204,7 +204,7 @@ func (db *Database) PutShards(video storage.VideoID, shards ...storage.CounterSh
 	}
 }
 
-// current adds a video's state and counter shards on the primary to loaded.
+// current returns loaded with the video's state and counter shards, as the primary has them.
 func (db *Database) current(video storage.VideoID, loaded storage.CountShards) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()

@@ -34,7 +34,7 @@ func (h *Hub) reload(ctx context.Context, class Class, misses <-chan []*topic) {
 //
 // A priority is the time since the video's last reload, divided by the number of videos that the client watches.
 // So on a busy node, all clients get equally many reloads a second. A shared video gets the highest priority of
-// its clients, so that a large client cannot slow down a small client's video.
+// its clients, so that a client with many videos cannot delay the video for other clients.
 func (h *Hub) dueReloads(class Class, topics []*topic, now time.Time) (due []*topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

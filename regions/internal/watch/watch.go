@@ -80,7 +80,8 @@ type Client struct {
 	Class      Class
 }
 
-// Class separates signed-in clients from guests. Each class has its own maxReloads.
+// Class separates signed-in clients from guests. The Hub reloads videos for each class separately, so guests cannot
+// use up the reloads of signed-in clients.
 type Class int
 
 const (
@@ -88,14 +89,14 @@ const (
 	Guest Class = iota
 	// SignedIn clients may also use the last tenth of Config.PerNode, and signedInVideos.
 	SignedIn
-	classes
+	classes // the number of classes
 )
 
 // clientState sums up the open streams of one client. Hub.mu guards it.
 type clientState struct {
 	Client
-	weight int // the used part of Config.PerClient
-	videos int // a video counts once for each stream
+	weight int // how much the streams count towards Config.PerClient
+	videos int // the sum of the streams' numbers of videos
 }
 
 // Hub holds the watched videos of a node. It is safe for concurrent use.
@@ -133,7 +134,7 @@ type topic struct {
 
 	// Only the goroutine that reloads for a Class uses that class's elements.
 	reloadedAt [classes]time.Time
-	priority   [classes]float64
+	priority   [classes]float64 // see dueReloads
 }
 
 // link is an element of a doubly linked list of one video's watchers. A map or a slice would keep its largest size
@@ -194,7 +195,8 @@ func (h *Hub) Run(ctx context.Context) {
 		wg.Go(func() { h.reload(ctx, class, reloaders[class]) })
 	}
 
-	for polled := h.cfg.Polled(); ; {
+	polled := h.cfg.Polled()
+	for {
 		select {
 		case <-polled:
 			polled = h.cfg.Polled()
@@ -231,7 +233,7 @@ func (h *Hub) readCache() (changed, misses []*topic) {
 		}
 
 		if !t.tracker.Unchanged(now) || old != t.settled {
-			needsMessage := t.readCache(old, h.cfg.Now)
+			needsMessage := t.update(old, h.cfg.Now)
 			if needsMessage {
 				changed = append(changed, t)
 			}
@@ -243,8 +245,8 @@ func (h *Hub) readCache() (changed, misses []*topic) {
 	return changed, misses
 }
 
-// readCache replaces old by the video's cached counts, and reports whether the video's streams need a message.
-func (t *topic) readCache(old *value, now func() time.Time) (needsMessage bool) {
+// update replaces old by the video's cached counts, and reports whether the video's streams need a message.
+func (t *topic) update(old *value, now func() time.Time) (needsMessage bool) {
 	counts := t.tracker.Counts()
 	t.missed = counts == nil
 
@@ -254,7 +256,7 @@ func (t *topic) readCache(old *value, now func() time.Time) (needsMessage bool) 
 		next = t.publish(old, outcome, now())
 	}
 
-	// If a concurrent load has stored another value than next, Run reads the video again after the next poll.
+	// If a concurrent load has stored a different value, Run reads the video again after the next poll.
 	if t.missed || next.isConfirmed() {
 		t.settled = next
 	}
@@ -345,7 +347,7 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 	if err != nil {
 		return err
 	}
-	defer h.leave(client, w)
+	defer h.leave(w)
 
 	h.load(ctx, w.topics)
 
@@ -432,7 +434,9 @@ func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
 	}
 
 	isNew := func(video storage.VideoID) bool { return h.topics[video] == nil }
-	switch c := h.clients[client]; {
+	c := h.clients[client]
+
+	switch {
 	case client.LimitStreams && c != nil && c.weight >= h.cfg.PerClient:
 		return ErrClientFull
 	case h.watchers >= streamLimit, len(h.topics) >= videoLimit && slices.ContainsFunc(videos, isNew):
@@ -442,7 +446,7 @@ func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
 	}
 }
 
-func (h *Hub) leave(client Client, w *watcher) {
+func (h *Hub) leave(w *watcher) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -450,7 +454,7 @@ func (h *Hub) leave(client Client, w *watcher) {
 	w.client.weight -= weight(len(w.topics))
 	w.client.videos -= len(w.topics)
 	if w.client.weight == 0 {
-		delete(h.clients, client)
+		delete(h.clients, w.client.Client)
 	}
 
 	for i, t := range w.topics {

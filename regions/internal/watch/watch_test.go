@@ -186,7 +186,7 @@ func TestWakeReachesOnlyOpenStreamsAfterOthersLeaveInAnyOrder(t *testing.T) {
 			require.NoError(t, err)
 		}
 		for step, leaving := range order {
-			h.leave(Client{}, watchers[leaving])
+			h.leave(watchers[leaving])
 			open := order[step+1:]
 			require.Equal(t, len(open), h.wake(watchers[leaving].topics))
 			for _, i := range open {

@@ -46,8 +46,8 @@ func (f *follower) changes(ctx context.Context, since storage.Position, limit in
 
 // readChanges runs follow_count_changes on the connections of q.
 //
-// The sweeper deletes a counter shard without a notice. It deletes only shards at zero, and the change or the
-// repair that emptied the shard is an update. So the caller either has received the zero, or reads the video again.
+// The result does not list the counter shards that the sweeper deletes. That is safe, because the sweeper deletes only
+// shards at zero. A poll reports the write or the repair that set the shard to zero.
 func readChanges(ctx context.Context, q countQuery, since storage.Position, limit int) (changes storage.CountChanges, err error) {
 	q.statement.text = q.db.SQL.Text("follow_count_changes")
 	args := []any{[]int64(since), limit}
@@ -71,7 +71,7 @@ func readChanges(ctx context.Context, q countQuery, since storage.Position, limi
 	}
 
 	if q.db.SQL.Traits.FollowerReads {
-		position[0] = asOf.Time.UnixMicro()
+		position[0] = asOf.Time.UnixMicro() // the statement leaves this element zero
 	}
 	changes.Snapshot.Position = position
 

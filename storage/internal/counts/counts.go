@@ -217,7 +217,8 @@ func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]stor
 	}
 
 	if q.source == storage.Follower && !q.onStandby() {
-		// CockroachDB's timestamps order its snapshots. now() is rounded, so equal values would prove no order.
+		// CockroachDB's timestamps order its snapshots. now() is rounded to microseconds, so subtract one:
+		// a poll with the same rounded time may have a later snapshot than this read.
 		position = storage.Position{asOf.Time.UnixMicro() - 1}
 	}
 

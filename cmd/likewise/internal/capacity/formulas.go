@@ -29,8 +29,8 @@ const (
 // The count cache. deploy/docs/count-cache.md has its limits, and the measurements on PostgreSQL.
 const (
 	pollInterval     = 250 * time.Millisecond
-	cacheLifetime    = 900 * time.Millisecond // of a count that no poll renews
-	maxPolledChanges = 5000                   // a second; above this rate, nodes stop reading the changes
+	cacheLifetime    = 900 * time.Millisecond // a cached count expires after this time, unless a poll renews it
+	maxPolledChanges = 5000                   // above this many changes a second, nodes stop reading the changes
 
 	// The database's CPU time, in seconds. A node spends under 1 % of a core on its polls, which the estimate omits.
 	secondsPerPoll         = 760e-6
@@ -53,7 +53,7 @@ type estimate struct {
 	HotVideoShards   int      `json:"hot_video_counter_shards"`
 	Nodes            []int    `json:"nodes_by_region"`          // on PostgreSQL, the first region has the primary
 	DatabaseCores    int      `json:"database_cores,omitempty"` // for writes; 0 if no rate is known
-	PollCores        float64  `json:"poll_database_cores"`      // busy with the polls of all nodes
+	PollCores        float64  `json:"poll_database_cores"`      // database cores for the polls of all nodes
 	CountsExpire     bool     `json:"counts_expire_at_peak"`
 	Reactions        float64  `json:"reaction_rows"`
 	DataBytes        float64  `json:"data_bytes"`
@@ -146,9 +146,10 @@ func (c *Command) estimate(db database) estimate {
 	}
 	e.WriteLatencyMS = latency.Round(time.Millisecond).Milliseconds()
 
-	// Every node reads every change. If the peak exceeds the limit, the polls cost the most just below the limit.
+	// Every node reads every change. The polls cost the most at the peak, or at maxPolledChanges if that rate is lower.
+	pollCoresPerNode := secondsPerPoll/pollInterval.Seconds() + secondsPerPolledChange*min(e.PeakChanges, maxPolledChanges)
 	for _, nodes := range e.Nodes {
-		e.PollCores += float64(nodes) * (secondsPerPoll/pollInterval.Seconds() + secondsPerPolledChange*min(e.PeakChanges, maxPolledChanges))
+		e.PollCores += float64(nodes) * pollCoresPerNode
 	}
 
 	cacheLag := pollInterval

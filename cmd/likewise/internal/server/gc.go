@@ -17,6 +17,7 @@ func (n *node) limitGarbage(ctx context.Context) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 
 	for ctx.Err() == nil {
+		// The next collection frees this unreachable object, and the cleanup then closes the channel.
 		collected := make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, collected)
 
