@@ -369,7 +369,7 @@ func AdviseServing(before, after storage.SlotRegions) (notes []string) {
 	if removed := without(before.Regions(), after.Regions()); len(removed) > 0 {
 		notes = append(notes, fmt.Sprintf("Nodes in %s serve no slot once the new epoch is active. "+
 			"They keep running, can restart, and forward writes to the serving regions. "+
-			"Stop them when no client calls them any more.", strings.Join(removed, ", ")))
+			"They still serve reads, so keep them while clients call them.", strings.Join(removed, ", ")))
 	}
 
 	return notes

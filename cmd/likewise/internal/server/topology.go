@@ -166,6 +166,10 @@ type targetFlags struct {
 
 // Validate checks the flags without a database. kong calls it.
 func (f *targetFlags) Validate() error {
+	if f.Spread && len(f.Regions) == 0 {
+		return cli.FlagErrorf("spread", "needs --regions")
+	}
+
 	_, err := f.assign(schema.Layout{})
 	return errors.Join(f.DatabaseFlags.Validate(), err)
 }
@@ -296,7 +300,7 @@ func slotCounts(served storage.SlotRegions) string {
 type topologyPlan struct{ targetFlags }
 
 // Help implements kong.HelpProvider.
-func (*topologyPlan) Help() string { return "Example:\n  likewise topology plan --regions eu,us,ap,sa" }
+func (*topologyPlan) Help() string { return "Example:\n  likewise topology plan --serve us=0-255" }
 
 // Run prints the plan, and changes nothing.
 func (c *topologyPlan) Run(ctx context.Context, std cli.Streams) error {
@@ -321,7 +325,7 @@ func (*topologyApply) Help() string {
 keeps its nodes, which forward writes. If the command is interrupted, run it again.
 
 Example:
-  likewise topology apply --serve us=0-84 --yes`
+  likewise topology apply --serve us=0-255 --yes`
 }
 
 // Run applies the plan if --yes is set.

@@ -5,4 +5,4 @@ SELECT 2, slot, CASE WHEN slot <= 85 THEN 'eu' WHEN slot <= 170 THEN 'us' WHEN s
  WHERE (SELECT max(epoch) FROM public.topology) = 1
     ON CONFLICT (epoch, slot) DO NOTHING;
 
--- Note: Nodes in ap serve no slot once the new epoch is active. They keep running, can restart, and forward writes to the serving regions. Stop them when no client calls them any more.
+-- Note: Nodes in ap serve no slot once the new epoch is active. They keep running, can restart, and forward writes to the serving regions. They still serve reads, so keep them while clients call them.
