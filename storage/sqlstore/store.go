@@ -30,7 +30,7 @@ type Config struct {
 	// FollowerURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
 	// it names this region's hot standby. If FollowerURL is empty, the primary serves counts.
 	// CockroachDB needs no separate server, so there FollowerURL defaults to URL.
-	FollowerURL string `name:"follower-url" placeholder:"URL" group:"Database:" help:"Read counts from this region's standby (PostgreSQL) or gateways (CockroachDB). Without it, or if they fail or lag, read the primary."`
+	FollowerURL string `name:"follower-url" placeholder:"URL" group:"Database:" help:"Read counts and opted-in own reactions from this region's standby (PostgreSQL) or gateways (CockroachDB). Without it, or if they fail or lag, read the primary."`
 
 	Schema sqldb.SchemaName `placeholder:"NAME" group:"Database:" help:"Use the tables in this SQL schema. Default: public."`
 

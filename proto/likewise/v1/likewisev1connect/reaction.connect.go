@@ -107,7 +107,7 @@ type ReactionServiceClient interface {
 	// HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have
 	// the same URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
-	// WatchCounts streams the latest counts of up to 100 videos, in at most three messages a second.
+	// WatchCounts streams the latest counts of up to 100 videos, up to about four times a second.
 	// A slow client skips intermediate counts.
 	//
 	// The stream ends without an error when its node shuts down; the client should then open a new
@@ -363,7 +363,7 @@ type ReactionServiceHandler interface {
 	// HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have
 	// the same URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
-	// WatchCounts streams the latest counts of up to 100 videos, in at most three messages a second.
+	// WatchCounts streams the latest counts of up to 100 videos, up to about four times a second.
 	// A slow client skips intermediate counts.
 	//
 	// The stream ends without an error when its node shuts down; the client should then open a new
