@@ -112,7 +112,7 @@ func (d *Traits) Grants(role string) []Grant {
 	}
 
 	followerTables := append([]string{
-		"topology", "videos", "likewise_video_sequence", "counter_shards", "cursors", "slots", "reactions", "changes", "audits",
+		"topology", "videos", "counter_shards", "cursors", "slots", "reactions", "changes", "audits",
 	}, heartbeat...)
 
 	switch role {

@@ -73,12 +73,16 @@ func (s Scope) ProjectedAsOf() string {
 // next_offset is its first uncounted change: the projector's cursor if the slot is asynchronous, or else the head.
 // Three rows with negative slots come first: a zero in place of CockroachDB's timestamp, the next sequence number
 // of videos, and the next sequence number of audits.
+//
+// The sequence number of videos comes from that table's own rows, because pg_restore fills the table last. The
+// position then advances when the states arrive, and nodes read the deleted videos again.
 func (s Scope) Position() string {
 	return fmt.Sprintf(`(SELECT slot, min(next_offset) AS next_offset FROM (
 		SELECT slot, next_offset FROM %[1]sslots WHERE slot >= 0
 		UNION ALL SELECT slot, next_offset FROM %[1]scursors WHERE name = 'counts' AND as_of < 'infinity'
 		UNION ALL SELECT -3, 0
-		UNION ALL SELECT -2, next_number FROM %[1]slikewise_video_sequence WHERE id = 1
+		UNION ALL SELECT -2, 1 + coalesce(
+			(SELECT sequence_number FROM %[1]svideos WHERE sequence_number >= 1 ORDER BY sequence_number DESC LIMIT 1), 0)
 		UNION ALL SELECT -1, next_offset FROM %[1]scursors WHERE name = 'repairs' AND slot = 0) AS offsets GROUP BY slot)`, s.Schema())
 }
 

@@ -34,6 +34,21 @@ func TestCountChangesListEveryUpdate(t *testing.T) {
 	testCountChanges(t, open(t, url), url)
 }
 
+// R46: pg_restore fills the table videos last. Until then, a node caches each deleted video as active.
+func TestCountChangesListStatesThatRestoreLoadsLast(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	s := open(t, url)
+	conn := storagetest.Conn(t, url)
+
+	setState(t, s, "dog", storage.VideoDeleted)
+	storagetest.Exec(t, conn, "DELETE FROM videos")
+	poll := awaitChanges(t, s, storage.CountChanges{})
+
+	storagetest.Exec(t, conn, "INSERT INTO videos (video_id, state, updated_at, sequence_number) VALUES ('dog', 3, now(), 1)")
+	require.Equal(t, []storage.VideoID{"dog"}, awaitChanges(t, s, poll).Reload)
+}
+
 // testCountChanges makes each kind of update, and requires that the next poll lists the update.
 func testCountChanges(t *testing.T, s *sqlstore.Store, url string) {
 	t.Helper()

@@ -379,7 +379,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- Commands that only read.
-GRANT SELECT ON TABLE public.topology, public.videos, public.likewise_video_sequence, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits, public.placements TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits, public.placements TO likewise_read;
 
 -- Commands that only read: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -397,7 +397,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_counts_reader;
 GRANT USAGE ON SCHEMA public TO likewise_counts_reader;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE public.topology, public.videos, public.likewise_video_sequence, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits TO likewise_counts_reader;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits TO likewise_counts_reader;
 
 -- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';

@@ -2,7 +2,7 @@
 -- If there are more than $2 updates, the statement reads no change. The log has no gaps, so a missing change was deleted by retention.
 -- $3 is NULL, except on a hot standby. There the as-of is NULL unless the heartbeat has the identity $3.
 -- A position has 259 elements: a timestamp, the sequence numbers of videos and of audits, and an offset for each slot.
--- Index: slots_pkey, cursors_pkey, cursors_async, likewise_video_sequence_pkey, changes_pkey, counter_shards_pkey, videos_by_sequence, audits_by_sequence.
+-- Index: slots_pkey, cursors_pkey, cursors_async, changes_pkey, counter_shards_pkey, videos_by_sequence, audits_by_sequence.
 -- Most rows read: 2 * $2 + 3 * 256 + 3.
 -- Regions accessed: all, by local replicas.
 WITH ranges AS MATERIALIZED (
