@@ -69,19 +69,38 @@ func (c *Cache) Run(ctx context.Context) {
 		}
 
 		if started.Sub(readAt) < idleAfter || c.position.Load().epoch == 0 {
-			outcome := p.poll(ctx, started)
+			outcome := p.awaitPoll(ctx, started)
 			p.recordPoll(outcome)
 		}
 
-		polled := c.polled.Swap(new(make(chan struct{})))
-		close(*polled)
-
+		c.signalPolled()
 		storage.Sleep(ctx, pollInterval-time.Since(started))
 	}
 }
 
 // Polled returns a channel that is closed when Run's next poll has succeeded, failed or been skipped.
+// During a slow poll, the channel is closed after each pollInterval, so that streams still get counts from the primary.
 func (c *Cache) Polled() <-chan struct{} { return *c.polled.Load() }
+
+func (c *Cache) signalPolled() {
+	polled := c.polled.Swap(new(make(chan struct{})))
+	close(*polled)
+}
+
+// awaitPoll runs poll, and signals [Cache.Polled] while it waits.
+func (p *poller) awaitPoll(ctx context.Context, started time.Time) string {
+	done := make(chan string)
+	go func() { done <- p.poll(ctx, started) }()
+
+	for {
+		select {
+		case outcome := <-done:
+			return outcome
+		case <-time.After(pollInterval):
+			p.signalPolled()
+		}
+	}
+}
 
 // poll reads the changes since the last position, and applies them. It returns the metric label "outcome".
 func (p *poller) poll(ctx context.Context, started time.Time) (outcome string) {

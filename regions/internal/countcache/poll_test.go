@@ -131,6 +131,20 @@ func TestPollReportsDeletionDuringLoad(t *testing.T) {
 	})
 }
 
+func TestPolledKeepsItsRateWhileFollowerHangs(t *testing.T) {
+	inFakeTime(t, 0, func(t *testing.T, f fixture) {
+		f.startPolls()
+		f.db.setFault(storage.Follower, hang)
+		advance(pollInterval)
+
+		for range 10 {
+			started := time.Now()
+			<-f.Polled()
+			require.LessOrEqual(t, time.Since(started), pollInterval)
+		}
+	})
+}
+
 func TestPollsStopWithoutReadsAndCatchUp(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.startPolls()
