@@ -138,6 +138,7 @@ func TestEntryIgnoresTimesAndStateOfOlderLoad(t *testing.T) {
 	e.finish(follower, newer, validity{})
 	want := e.view()
 	e.finish(primary, storage.CountShards{AsOf: time.UnixMicro(20), Source: storage.Primary, Video: storage.VideoActive}, validity{freshAt: time.Now()})
+	want.changedAt = e.view().changedAt // depends on the duration of the load
 	requireGuard(t, e.view() == want, "the as-of, freshAt, source and state are from the newer load")
 }
 
