@@ -28,5 +28,6 @@ const (
 	RecountLog       = true // a recount that spans several transactions adds the writes committed meanwhile
 	RepairSource     = true // no count is repaired while the database is being restored
 	RepairNumber     = true // numbered repair records keep a correction from being applied twice
+	CacheAhead       = true // a page does not combine a follower's reaction with newer cached counts
 	CursorAttempt    = true // a change log reader notices that a restore replaced the entry at its position
 )

@@ -37,6 +37,7 @@ var (
 	RecountLog       = InForce("recount-log")
 	RepairSource     = InForce("repair-source")
 	RepairNumber     = InForce("repair-number")
+	CacheAhead       = InForce("cache-ahead")
 	CursorAttempt    = InForce("cursor-attempt")
 )
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/internal/txn"
 	"likewise/storage/sqldb"
 )
@@ -37,7 +38,7 @@ func (s *Store) GetWithCounts(ctx context.Context, page storage.Page) ([]storage
 		cacheIsAhead := false
 		if source == storage.Follower {
 			own[i].AsOf = storage.Earlier(cached.AsOf, rows[i].SnapshotTime)
-			cacheIsAhead = !rows[i].SnapshotTime.After(cached.ChangedAt)
+			cacheIsAhead = guard.CacheAhead && !rows[i].SnapshotTime.After(cached.ChangedAt)
 		}
 		if !cached.AsOf.IsZero() && (cacheIsAhead || rows[i].mayBeNewerThan(cached.AsOf)) {
 			recent = append(recent, i)

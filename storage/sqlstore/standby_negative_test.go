@@ -6,7 +6,11 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/storagetest"
 )
 
 func TestWithoutGuardsOfStandbys(t *testing.T) {
@@ -19,4 +23,28 @@ func TestWithoutGuardsOfStandbys(t *testing.T) {
 		// replay continues during the pause, so the as-of claims writes that the snapshot lacks.
 		"no heartbeat: the as-of covers writes that the count lacks": {[]*bool{&guard.Heartbeat}, standbyReadsDuringWrites(math.MaxInt)},
 	})
+}
+
+// The cached counts include Ann's like, but the paused standby lacks the like.
+func TestWithoutCacheAheadGuardCountsDisagreeWithOwnReaction(t *testing.T) { //nolint:paralleltest // switches a guard off
+	standby := storagetest.Standby(t)
+	b := newStandbyFixture(t, standby)
+	b.awaitFresh(t)
+	require.NoError(t, standby.PauseReplay(t.Context()))
+	liked := requireSetAll(t, b.Store, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+
+	page := pageOf("ann", liked)
+	page.AllowStale = true
+	page.Cached[0].ChangedAt = liked
+
+	keepsCachedCounts := func() bool {
+		got, err := readPage(t.Context(), b.Store, page)
+		require.NoError(t, err)
+		require.Equal(t, storage.None, got.Reaction)
+		return got.Counts == nil
+	}
+	require.False(t, keepsCachedCounts())
+
+	switchOff(t, &guard.CacheAhead)
+	require.True(t, keepsCachedCounts())
 }
