@@ -34,11 +34,8 @@ func runRestore(s *runner.ScenarioContext) {
 	p.addLikes(lostLikes, dumpedLikes+lostLikes)
 
 	s.During(runner.Fault{
-		Name: "restore an earlier dump",
-		Inject: func(ctx context.Context) error {
-			defer s.MarkRestored()
-			return s.Primary().Restore(ctx, runner.Database, archive)
-		},
+		Name:   "restore an earlier dump",
+		Inject: func(ctx context.Context) error { return s.Restore(ctx, archive) },
 		Proof: func(ctx context.Context) (string, error) {
 			recount, err := s.OpenStore().Recount(ctx, storage.VideoID(p.video))
 			if err == nil && recount.Rows.Likes != dumpedLikes {

@@ -54,9 +54,11 @@ type CheckOptions struct {
 	// [Cluster.Check] then does not wait again.
 	DatabaseSettled bool
 	// RestoredAt, if not zero, is the time of a database restore, on the clock of [workload.History.Now]. A restore
-	// loses acknowledged writes, so [Cluster.Check] then skips all count reads and every key that was used before the
-	// restore. It still checks the final counts of all videos.
+	// loses acknowledged writes, so [Cluster.Check] then skips the reactions of every key that was used before the
+	// restore. It still checks all count reads, and the final counts of all videos.
 	RestoredAt time.Duration
+	// RestoreBegan is the start of that restore. Later counts may lack any Set that was called before RestoredAt.
+	RestoreBegan time.Duration
 }
 
 // Verify fails the test if [Cluster.Check] finds a violation, or if the change log does not match the stored rows and counts.
@@ -87,17 +89,19 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 
 	ops := slices.Concat(sent, final)
 	changes := h.StateChanges()
-	reads := slices.DeleteFunc(h.CountReads(), func(r workload.CountRead) bool { return r.Outcome != workload.OK || options.RestoredAt > 0 })
-	restarted := func(r workload.CountRead) bool { return slices.Contains(options.RestartedNodes, r.Node) }
+	reads := slices.DeleteFunc(h.CountReads(), func(r workload.CountRead) bool { return r.Outcome != workload.OK })
+	cacheEmptied := func(r workload.CountRead) bool { // by a restart or a restore
+		return slices.Contains(options.RestartedNodes, r.Node) || options.RestoredAt > 0 && r.Return >= options.RestoreBegan
+	}
 
 	result := Result{Ops: len(ops), CountReads: len(reads), Violations: slices.Concat(
 		check.Linearizable(ops, check.Options{StateChanges: changes, TombstonesSwept: options.TombstonesSwept}),
 		check.Versions(ops),
 		check.VideoStates(ops, changes),
-		check.CountReads(sent, reads),
+		checkCountReads(h, reads, options),
 		check.MaxStaleness(reads, stalenessTolerance()),
 		check.DisabledVideoCounts(reads, changes),
-		check.MonotonicAsOf(slices.DeleteFunc(slices.Clone(reads), restarted)),
+		check.MonotonicAsOf(slices.DeleteFunc(slices.Clone(reads), cacheEmptied)),
 	)}
 
 	for _, row := range c.compareCounts(t, videos...) {
@@ -107,6 +111,26 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 		}
 	}
 	return result
+}
+
+// checkCountReads runs [check.CountReads]. For the reads after a restore, each earlier Set has an unknown outcome.
+func checkCountReads(h *workload.History, reads []workload.CountRead, options CheckOptions) []check.Violation {
+	ops := slices.Concat(h.Ops(), options.Ops)
+	if options.RestoredAt == 0 {
+		return check.CountReads(ops, reads)
+	}
+
+	before := slices.DeleteFunc(slices.Clone(reads), func(r workload.CountRead) bool { return r.Return >= options.RestoreBegan })
+	opsBefore := slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return op.Call >= options.RestoreBegan })
+	violations := check.CountReads(opsBefore, before)
+
+	for i, op := range ops {
+		if op.Call < options.RestoredAt && (op.Outcome == workload.OK || op.Outcome == workload.Unknown) {
+			ops[i].Outcome = workload.Unknown
+			ops[i].IdempotencyKey = "" // the restore may have lost the key, so a later retry is a separate Set
+		}
+	}
+	return append(violations, check.CountReads(ops, reads)...)
 }
 
 // opsAndVideos returns the operations to check, and the videos to recount.

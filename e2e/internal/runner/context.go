@@ -38,7 +38,8 @@ type ScenarioContext struct {
 	history     *workload.History // its clock times the faults too
 	faults      []*ActiveFault
 	initialPids map[string]int // by node name
-	restoredAt  time.Duration
+
+	restoreBegan, restoredAt time.Duration
 
 	mu       sync.Mutex
 	extraOps []workload.Op // sent by Do; guarded by mu
@@ -120,9 +121,14 @@ func (s *ScenarioContext) AwaitAckedWrites(n int64) {
 	wait.Until(s.T, "more writes are acknowledged", func() bool { return s.workload.Stats().Acknowledged >= target })
 }
 
-// MarkRestored records that the scenario has just restored the database to an older state. The checkers then tolerate
+// Restore replaces the database with an earlier dump. The checkers then tolerate
 // the writes that the restore lost; see [testcluster.CheckOptions.RestoredAt].
-func (s *ScenarioContext) MarkRestored() { s.restoredAt = s.history.Now() }
+func (s *ScenarioContext) Restore(ctx context.Context, archive []byte) error {
+	s.restoreBegan = s.history.Now()
+	err := s.Primary().Restore(ctx, Database, archive)
+	s.restoredAt = s.history.Now()
+	return err
+}
 
 // Restart starts nodes again, concurrently, and waits until they serve.
 func (s *ScenarioContext) Restart(ctx context.Context, nodes ...*cluster.Node) error {

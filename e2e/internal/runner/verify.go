@@ -44,6 +44,7 @@ func (s *ScenarioContext) verify() testcluster.Result {
 		TombstonesSwept: true,
 		DatabaseSettled: true,
 		RestoredAt:      s.restoredAt,
+		RestoreBegan:    s.restoreBegan,
 	})
 	result.Violations = append(result.Violations, logViolations...)
 	return result
