@@ -20,12 +20,12 @@ changed AS MATERIALIZED (
            INNER {{.Lookup}}JOIN {{.Schema}}changes AS c ON c.slot = q.slot AND c.log_offset >= q.first_offset AND c.log_offset < q.next_offset
            GROUP BY c.video_id, c.counter_slot) AS k
     LEFT {{.Lookup}}JOIN {{.Schema}}counter_shards AS s ON s.video_id = k.video_id AND s.counter_slot = k.counter_slot),
-outdated AS (
+outdated AS MATERIALIZED (
   SELECT video_id FROM changed WHERE rev IS NULL
-   UNION
+   UNION ALL
   SELECT video_id FROM {{.Schema}}videos
    WHERE sequence_number >= ($1::INT8[])[2] AND sequence_number < ($1::INT8[])[2] + $2::INT8 AND (SELECT readable FROM total)
-   UNION
+   UNION ALL
   SELECT video_id FROM {{.Schema}}audits
    WHERE sequence_number >= ($1::INT8[])[3] AND sequence_number < ($1::INT8[])[3] + $2::INT8 AND (SELECT readable FROM total))
 SELECT CASE WHEN $3::TEXT IS NULL THEN now()
@@ -34,7 +34,7 @@ SELECT CASE WHEN $3::TEXT IS NULL THEN now()
        {{- end}} END AS as_of,
        {{.ProjectedAsOf}}, t.next_position, t.updates,
        t.readable AND (SELECT coalesce(sum(found), 0) FROM changed) = (SELECT coalesce(sum(next_offset - first_offset), 0) FROM due),
-       (SELECT array_agg(video_id) FROM outdated), shards.video_ids, shards.counter_slots, shards.likes, shards.dislikes, shards.revs
+       (SELECT array_agg(DISTINCT video_id) FROM outdated), shards.video_ids, shards.counter_slots, shards.likes, shards.dislikes, shards.revs
   FROM total AS t,
        (SELECT array_agg(video_id) AS video_ids, array_agg(counter_slot) AS counter_slots,
                array_agg(likes) AS likes, array_agg(dislikes) AS dislikes, array_agg(rev) AS revs
