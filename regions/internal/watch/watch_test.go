@@ -123,7 +123,10 @@ func TestWatchEnforcesStreamLimitsAndReleasesClosedStreams(t *testing.T) {
 		cancel()
 		time.Sleep(time.Second)
 		require.EqualValues(t, 2, s.reads.Load(), "a hub without streams does not read the cache")
-		require.Zero(t, int(h.Watchers())+len(h.topics)+len(h.ordered)+len(h.clients))
+
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		require.Zero(t, h.watchers+len(h.topics)+len(h.ordered)+len(h.clients))
 	})
 }
 
