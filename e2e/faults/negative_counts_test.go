@@ -54,9 +54,10 @@ type standbyReader struct {
 
 // lockableVideos is SQL that lets a test block a count query after the query has taken its snapshot. It replaces the
 // table "videos" with a view that waits while the test holds advisory lock 1. A table lock would not work, because it
-// would block the query before the query takes its snapshot.
+// would block the query before the query takes its snapshot. Polls and reads of the log's position do not wait.
 const lockableVideos = `ALTER TABLE videos RENAME TO stored_videos;
-	CREATE VIEW videos AS SELECT * FROM stored_videos WHERE (SELECT pg_advisory_xact_lock_shared(1)) IS NOT NULL`
+	CREATE VIEW videos AS SELECT * FROM stored_videos
+	WHERE (SELECT CASE WHEN current_query() LIKE '%WITH ORDINALITY%' THEN pg_advisory_xact_lock_shared(1) IS NOT NULL ELSE true END)`
 
 func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	t.Helper()
@@ -115,8 +116,7 @@ func (s *standbyReader) beginRead(l *countLoad) (finish func()) {
 		l.read(s.rival, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos})
 		return true
 	})
-	s.awaitOnStandby("the count query waits for the lock", // a poll of the change log may wait too
-		"SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'advisory' AND query LIKE '%WITH ORDINALITY%'")
+	s.awaitOnStandby("the count query waits for the lock", "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'advisory'")
 	return func() {
 		s.awaitOnStandby("the test has released the lock", "SELECT pg_advisory_unlock(1)")
 		read()
