@@ -215,7 +215,6 @@ func (b *Budget) removeLocked(c *conn) {
 	}
 	b.chargeLocked(c, -c.held)
 	c.closed = true
-	c.lingerLocked()
 }
 
 // releaseLocked removes c from its network, after net/http has released c.

@@ -389,6 +389,7 @@ func (c *conn) Close() error {
 	defer c.budget.mu.Unlock()
 
 	c.budget.removeLocked(c)
+	c.lingerLocked()
 	c.budget.closing -= c.evicted
 	c.evicted = 0
 	return err
