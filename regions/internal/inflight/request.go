@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
@@ -59,7 +60,14 @@ func (b *Budget) Serve(server *http.Server, sockets net.Listener) error {
 		connState(netConn, state)
 	}
 
-	return server.Serve(listener{sockets, b, server.TLSConfig.Clone()})
+	metered := listener{sockets, b, server.TLSConfig.Clone()} // before ConfigureServer, which sets TLSConfig
+
+	// A client can make the HTTP/2 server of Go 1.26 panic while it closes a stream with an unread body. That stream
+	// never ends, and keeps its connection in memory for ever. The server of x/net does not have this fault.
+	if err := http2.ConfigureServer(server, nil); err != nil { //nolint:staticcheck // see above
+		return err
+	}
+	return server.Serve(metered)
 }
 
 // request is the account of a request that has reached the handler. It wraps the request's body.
