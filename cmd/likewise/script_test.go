@@ -83,7 +83,7 @@ func scriptDatabase(ts *testscript.TestScript, _ bool, args []string) {
 func scriptNode(ts *testscript.TestScript, _ bool, flags []string) {
 	args := []string{
 		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0",
-		"--database-url", ts.Getenv("LIKEWISE_DATABASE_URL"), "--schema", cmp.Or(ts.Getenv("LIKEWISE_SCHEMA"), "public"), "--dev-secret",
+		"--database-url", ts.Getenv("LIKEWISE_DATABASE_URL"), "--schema", cmp.Or(ts.Getenv("LIKEWISE_SCHEMA"), "likewise"), "--dev-secret",
 	}
 	if secret := ts.Getenv("LIKEWISE_JWT_SECRET"); secret != "" {
 		args[len(args)-1] = "--jwt-secret=" + secret

@@ -19,7 +19,7 @@ import (
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	f := newFixtures(t)
 	owner := f.database(t, "")
-	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE TABLE videos (id INT8)")
+	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE SCHEMA likewise; CREATE TABLE videos (id INT8)")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, migrate...)
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
@@ -57,7 +57,7 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 	requireOutput(t, statusFailed, "add --schema likes", migrate...)
 	requireOutput(t, statusFailed, "add --schema likes", newFixtures(t).singleNode(database)...)
 	requireOutput(t, statusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
-	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "public")...)
+	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likewise")...)
 }
 
 // R47

@@ -19,10 +19,6 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 
 	f := newFixtures(t)
 	empty, ready, other := f.database(t, ""), f.database(t, "eu,us"), f.database(t, "ap")
-	for _, address := range []string{empty, ready} {
-		_, err := storagetest.Conn(t, address).Exec(t.Context(), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
-		require.NoError(t, err)
-	}
 	address := strings.TrimPrefix(changeURL(t, ready, func(u *url.URL) { *u = url.URL{Host: u.Host} }), "//")
 	unreachable := changeURL(t, ready, func(u *url.URL) { u.Host = "127.0.0.1:1" })
 	wrongPassword := changeURL(t, ready, func(u *url.URL) { u.User = url.UserPassword(u.User.Username(), "wrong-word") })
@@ -31,7 +27,8 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 	noConnect := createRole(t, "bad_noconnect", other, "REVOKE CONNECT ON DATABASE "+storagetest.Conn(t, other).Config().Database+" FROM PUBLIC")
 	noCreate := createRole(t, "bad_nocreate", empty)
 	noRead := createRole(t, "bad_noread", ready)
-	noWrite := createRole(t, "bad_nowrite", ready, "GRANT SELECT ON ALL TABLES IN SCHEMA public TO bad_nowrite")
+	noWrite := createRole(t, "bad_nowrite", ready,
+		"GRANT USAGE ON SCHEMA likewise TO bad_nowrite; GRANT SELECT ON ALL TABLES IN SCHEMA likewise TO bad_nowrite")
 	full := createRole(t, "bad_full", ready, "ALTER ROLE bad_full CONNECTION LIMIT 0")
 	standby := changeURL(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=disable&default_transaction_read_only=on" })
 

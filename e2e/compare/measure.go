@@ -152,8 +152,8 @@ func cpuTime(pids ...int) (micros float64) {
 
 // recountLikewise fails if the counter shards of any video differ from the video's reactions.
 const recountLikewise = `DO $$ BEGIN ASSERT NOT EXISTS (
-	SELECT FROM (SELECT video_id, likes, dislikes FROM counter_shards
-		UNION ALL SELECT video_id, -(reaction = 1)::int, -(reaction = 2)::int FROM reactions) AS terms
+	SELECT FROM (SELECT video_id, likes, dislikes FROM likewise.counter_shards
+		UNION ALL SELECT video_id, -(reaction = 1)::int, -(reaction = 2)::int FROM likewise.reactions) AS terms
 	GROUP BY video_id HAVING sum(likes) <> 0 OR sum(dislikes) <> 0), 'a count is wrong'; END $$`
 
 // verify checks each service's replies to a known sequence of clicks, and compares its counts with a recount.

@@ -57,7 +57,7 @@ func guideBlocks(t *testing.T, page string) (blocks []string) {
 	return blocks
 }
 
-// R58: the commands of backup.md restore a database with least rights, whose schema public also holds a site's table.
+// R58: the commands of backup.md restore a database with least rights, whose schema also holds a site's table.
 func TestBackupGuideRestoresOnSameAndNewServer(t *testing.T) {
 	t.Parallel()
 	majors := []string{"12", "15", "18"}
@@ -87,14 +87,15 @@ func runBackupGuide(t *testing.T, binDir string) {
 	}
 	requireRestored := func(n node, admin string) {
 		require.Contains(t, sh.run(t, finish), "2 videos checked, 0 differ")
-		require.Equal(t, 2, queryValue[int](t, admin, "SELECT sum(likes) FROM counter_shards"))
-		require.True(t, queryValue[bool](t, admin, "SELECT updated_at > now() - INTERVAL '1 day' FROM videos WHERE state = 3"), "the clean-up must wait")
+		require.Equal(t, 2, queryValue[int](t, admin, "SELECT sum(likes) FROM likewise.counter_shards"))
+		require.True(t, queryValue[bool](t, admin, "SELECT updated_at > now() - INTERVAL '1 day' FROM likewise.videos WHERE state = 3"), "the clean-up must wait")
 		require.NoError(t, n.set(t.Context(), dislike))
 	}
 
 	superuser := server.URL("likewise")
 	admin := withUser(t, superuser, "old_owner")
 	sh.run(t, `psql "$SERVER_URL" -c "CREATE USER old_owner CREATEROLE PASSWORD 'old_owner'" -c "CREATE DATABASE likewise OWNER old_owner"
+		psql "$SERVER_URL" -c "ALTER ROLE old_owner SET search_path = likewise"
 		likewise migrate --regions eu --roles --database-url "`+admin+`"`)
 	n, conn := serve(admin), storagetest.Conn(t, admin)
 	require.NoError(t, n.set(t.Context(), like))
@@ -113,7 +114,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 		ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app; DROP TABLE topology;
 		CREATE TABLE newer (); CREATE INDEX newer_index ON changes (user_id); INSERT INTO likewise_versions VALUES (999, 1, '')`)
 	onSameServer = strings.ReplaceAll(onSameServer, "likewise_owner", "old_owner")
-	require.Regexp(t, "(?s)does not know.*public.newer_index.*a newer release had migrated.*user merge", sh.run(t, onSameServer))
+	require.Regexp(t, "(?s)does not know.*likewise.newer_index.*a newer release had migrated.*user merge", sh.run(t, onSameServer))
 	requireRestored(n, admin)
 	sh.run(t, `psql "$SERVER_URL" -c "ALTER ROLE old_owner NOCREATEROLE; CREATE USER deputy PASSWORD 'deputy' IN ROLE old_owner"
 		likewise restore likewise.dump --yes --database-url "`+withUser(t, admin, "deputy")+`"`)
@@ -129,7 +130,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 	sh.run(t, onNewServer)
 	requireRestored(serve(admin), admin)
 
-	storagetest.Exec(t, storagetest.Conn(t, admin), "BEGIN; LOCK reactions, audits IN ROW EXCLUSIVE MODE") // migrate must not wait for a writer
+	storagetest.Exec(t, storagetest.Conn(t, admin), "BEGIN; LOCK likewise.reactions, likewise.audits IN ROW EXCLUSIVE MODE") // migrate must not wait for a writer
 	sh.run(t, `likewise migrate --regions eu --database-url "$ADMIN_URL"`)
 	require.Contains(t, sh.run(t, `psql "$SERVER_URL" -c "CREATE DATABASE likewise_owner OWNER likewise_owner"
 		likewise migrate --regions eu --roles --database-url "${ADMIN_URL%/*}"`), "likewise_likewise_owner_write", "a URL without a database")
@@ -176,7 +177,7 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 	// edited writes a backup with an attack in place of a statement, and returns the command that restores this backup.
 	// The archive stores the statement's length, so spaces fill the rest.
 	edited := func(file, attack string) string {
-		statement := regexp.MustCompile(`CREATE TABLE public.reactions [^;]+`).FindString(backup)
+		statement := regexp.MustCompile(`CREATE TABLE likewise.reactions [^;]+`).FindString(backup)
 		writeFile(t, sh.dir, file, strings.Replace(backup, statement, fmt.Sprintf("%-*s", len(statement), attack), 1))
 		return restore + "--yes " + file
 	}
@@ -187,11 +188,11 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 		{script: edited("shell.dump", `\! echo >attacked`), want: "echo.*unexpected statement"},
 		{script: edited("inline.dump", `SET jit = off \! echo >attacked`), want: "syntax error"},
 		{script: edited("role.dump", "RESET ROLE"), want: "RESET ROLE.*unexpected statement"},
-		{script: edited("program.dump", "COPY public.posts (id) FROM PROGRAM 'id'"), want: "PROGRAM.*unexpected statement"},
+		{script: edited("program.dump", "COPY likewise.posts (id) FROM PROGRAM 'id'"), want: "PROGRAM.*unexpected statement"},
 		{script: edited("commit.dump", "SET jit = off; COMMIT"), want: "multiple commands"},
 		{script: restore + "--yes short.dump", want: "read the backup: .*end of file"},
 		{script: restore + "--yes likewise.dump --schema other", want: "lacks the table other.reactions"},
-		{script: dump + "--exclude-table-data changes; " + restore + "--yes bad.dump", want: "lacks the table public.changes or its rows"},
+		{script: dump + "--exclude-table-data changes; " + restore + "--yes bad.dump", want: "lacks the table likewise.changes or its rows"},
 		{script: dump + "--exclude-table erasure_key; " + restore + "--yes bad.dump", want: "lacks erasure_key"},
 		{script: dump + "--section pre-data --section data; " + restore + "--yes bad.dump", want: "lacks the primary key"},
 		{
@@ -217,7 +218,7 @@ func requireRestoreRefusals(t *testing.T, sh *shell, admin string) {
 				CREATE TRIGGER skip BEFORE UPDATE ON audits FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`,
 			undo:   "DROP SCHEMA site CASCADE; DROP INDEX by_state; DROP TRIGGER skip ON audits",
 			script: restore + "--yes likewise.dump",
-			want:   "Likewise: constraint notes_id_fkey on table site.notes, index public.by_state, materialized view site.most, trigger skip on table public.audits, view site.top;",
+			want:   "Likewise: constraint notes_id_fkey on table site.notes, index likewise.by_state, materialized view site.most, trigger skip on table likewise.audits, view site.top;",
 		},
 	} {
 		storagetest.Exec(t, conn, c.prepare)

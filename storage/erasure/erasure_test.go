@@ -89,7 +89,7 @@ func (db database) likes() int { return db.number("SELECT count(*) FROM reaction
 
 // tablesWithID searches every column of every table for the erased user's id.
 func (db database) tablesWithID() []string {
-	rows, _ := db.conn.Query(db.Context(), "SELECT tablename::TEXT FROM pg_tables WHERE schemaname = 'public' ORDER BY 1")
+	rows, _ := db.conn.Query(db.Context(), "SELECT tablename::TEXT FROM pg_tables WHERE schemaname = 'likewise' ORDER BY 1")
 	tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(db, err)
 	return slices.DeleteFunc(tables, func(table string) bool {

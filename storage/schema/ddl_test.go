@@ -51,7 +51,7 @@ func TestSchemaMatchesGoldenFiles(t *testing.T) {
 
 func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
 	t.Parallel()
-	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (CONFIGURE ZONE|SET \()|` +
+	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|SCHEMA|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (CONFIGURE ZONE|SET \()|` +
 		`CREATE INDEX IF NOT EXISTS|CREATE OR REPLACE VIEW|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN (IF NOT EXISTS|INSERT .* DO NOTHING; END)|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
 		for _, regions := range deployments() {
@@ -72,7 +72,7 @@ func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
 // ROW.
 func TestPlansCoverAllRegionalByRowTables(t *testing.T) {
 	t.Parallel()
-	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS public\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
+	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS likewise\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
 	spec := schema.Spec{Homes: storagetest.HomesOf(deployments()[3]...)}
 	steps, err := spec.Statements(sqldb.CockroachDB, "likewise")
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
 		require.NoError(t, err)
 		var branches [][]string
 		for _, step := range steps {
-			if strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS public.slots") {
+			if strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS likewise.slots") {
 				branches = branch.FindAllStringSubmatch(step.SQL, -1)
 			}
 		}

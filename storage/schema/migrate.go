@@ -54,9 +54,7 @@ func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error)
 	if dialect == sqldb.CockroachDB {
 		steps = append(newDatabase(database, s.Homes.Regions(), s.survival()), disableSchemaLock())
 	}
-	if !s.Name.IsPublic() {
-		steps = append(steps, CreateSchema(s.Name))
-	}
+	steps = append(steps, createSchema(s.Name))
 
 	ddl := ddlData{dialect: dialect.Traits().WithSchema(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1), FirstMigration: true}
 	tables, err := ddl.steps(allMigrations)
@@ -71,8 +69,8 @@ func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error)
 	return steps, nil
 }
 
-// CreateSchema returns the statement that creates the SQL schema for Likewise's tables, if that schema is missing.
-func CreateSchema(name sqldb.SchemaName) Step {
+// createSchema returns the statement that creates the SQL schema for Likewise's tables, if that schema is missing.
+func createSchema(name sqldb.SchemaName) Step {
 	return Step{Purpose: "The schema that holds all tables.", SQL: "CREATE SCHEMA IF NOT EXISTS " + name.Identifier()}
 }
 
@@ -190,7 +188,7 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec, stored Version)
 	}
 
 	if len(existing) == 0 { // only for a missing schema: even with IF NOT EXISTS, CREATE SCHEMA needs a right on the database
-		if err := d.run(ctx, CreateSchema(d.sql.Traits.Schema)); err != nil {
+		if err := d.run(ctx, createSchema(d.sql.Traits.Schema)); err != nil {
 			return err
 		}
 	}

@@ -191,12 +191,12 @@ func (c *cluster) check(t require.TestingT) {
 
 var (
 	addRegion         = regexp.MustCompile(`^ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "([^"]+)"$`)
-	addColumn         = regexp.MustCompile(`(?s)^ALTER TABLE public\."(\w+)" ADD COLUMN IF NOT EXISTS (\w+) public\.crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
-	setLocality       = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
-	dropColumn        = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
-	beginMove         = regexp.MustCompile(`(?s)^INSERT INTO public.moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
-	activatePlacement = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM public.placements\) = (\d+) AND \(SELECT max\(epoch\) FROM public.topology\) = (\d+)`)
-	raiseEpoch        = regexp.MustCompile(`(?s)^INSERT INTO public.topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
+	addColumn         = regexp.MustCompile(`(?s)^ALTER TABLE likewise\."(\w+)" ADD COLUMN IF NOT EXISTS (\w+) public\.crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
+	setLocality       = regexp.MustCompile(`^ALTER TABLE likewise\."(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
+	dropColumn        = regexp.MustCompile(`^ALTER TABLE likewise\."(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
+	beginMove         = regexp.MustCompile(`(?s)^INSERT INTO likewise.moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
+	activatePlacement = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM likewise.placements\) = (\d+) AND \(SELECT max\(epoch\) FROM likewise.topology\) = (\d+)`)
+	raiseEpoch        = regexp.MustCompile(`(?s)^INSERT INTO likewise.topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
 	caseBranches      = regexp.MustCompile(`(?:WHEN \w+ <= (\d+) THEN|ELSE) '([^']+)'`)
 )
 
@@ -330,20 +330,20 @@ func slotsOf(homes storage.SlotRegions, region string) (n int) {
 func TestSchemaChangeJobsAreMatchedByDatabase(t *testing.T) {
 	t.Parallel()
 	for description, ours := range map[string]bool{
-		"ALTER TABLE likes.public.slots ADD COLUMN x INT8":            true,
-		`ALTER TABLE "likes".public.slots ADD COLUMN x INT8`:          true,
-		"CREATE INDEX ON likes.public.slots (slot)":                   true,
-		"ROLL BACK JOB 7: ALTER TABLE likes.public.slots DROP COLUMN": true,
-		`ALTER DATABASE likes ADD REGION "sa"`:                        true,
-		`ALTER DATABASE "likes" SURVIVE ZONE FAILURE`:                 true,
-		"ALTER DATABASE likes_old SURVIVE ZONE FAILURE":               false,
-		"ALTER TABLE dislikes.public.slots ADD COLUMN x INT8":         false,
-		"ALTER TABLE shop.public.likes ADD COLUMN x INT8":             false,
-		"ALTER TABLE shop.likes.slots ADD COLUMN x INT8":              false,
+		"ALTER TABLE likes.likewise.slots ADD COLUMN x INT8":            true,
+		`ALTER TABLE "likes".likewise.slots ADD COLUMN x INT8`:          true,
+		"CREATE INDEX ON likes.likewise.slots (slot)":                   true,
+		"ROLL BACK JOB 7: ALTER TABLE likes.likewise.slots DROP COLUMN": true,
+		`ALTER DATABASE likes ADD REGION "sa"`:                          true,
+		`ALTER DATABASE "likes" SURVIVE ZONE FAILURE`:                   true,
+		"ALTER DATABASE likes_old SURVIVE ZONE FAILURE":                 false,
+		"ALTER TABLE dislikes.likewise.slots ADD COLUMN x INT8":         false,
+		"ALTER TABLE shop.public.likes ADD COLUMN x INT8":               false,
+		"ALTER TABLE shop.likes.slots ADD COLUMN x INT8":                false,
 		"": false,
 	} {
 		require.Equal(t, ours, schema.IsChangeOf("likes", description), description)
 	}
-	require.True(t, schema.IsChangeOf("my-likes", `ALTER TABLE "my-likes".public.slots ADD COLUMN x INT8`))
-	require.False(t, schema.IsChangeOf("a.b", "ALTER TABLE axb.public.slots ADD COLUMN x INT8"))
+	require.True(t, schema.IsChangeOf("my-likes", `ALTER TABLE "my-likes".likewise.slots ADD COLUMN x INT8`))
+	require.False(t, schema.IsChangeOf("a.b", "ALTER TABLE axb.likewise.slots ADD COLUMN x INT8"))
 }

@@ -149,7 +149,7 @@ func (d ddlData) relations() (tables, indexes []string, _ error) {
 }
 
 // selectEntries returns the lines of "pg_restore --list" that create or fill the named relations. A line looks like
-// "3412; 0 16390 TABLE DATA public videos owner". The line of a constraint names its table first.
+// "3412; 0 16390 TABLE DATA likewise videos owner". The line of a constraint names its table first.
 func selectEntries(contents string, schema sqldb.SchemaName, tables, indexes []string) (string, error) {
 	const kinds = "TABLE|TABLE DATA|VIEW|INDEX|CONSTRAINT|CHECK CONSTRAINT"
 	names := strings.Join(slices.Concat(tables, indexes), "|")

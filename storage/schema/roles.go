@@ -44,7 +44,7 @@ func RolePrefix(database string, schema sqldb.SchemaName) string {
 	if database != "likewise" {
 		prefix += "_" + database
 	}
-	if !schema.IsPublic() {
+	if !schema.IsDefault() {
 		prefix += "__" + schema.String()
 	}
 

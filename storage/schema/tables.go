@@ -63,7 +63,7 @@ func (d *schemaDB) existingTables(ctx context.Context, ddl ddlData) (tableColumn
 }
 
 // refuseSecondInstallation returns an error if --schema is unset although Likewise's tables are in a
-// schema other than public. Migrating would create empty tables in public, and every video would show 0 likes.
+// schema other than the default. Migrating would create empty tables, and every video would show 0 likes.
 func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing tableColumns) error {
 	if d.sql.Traits.Schema != "" || existing["counter_shards"] != nil {
 		return nil
@@ -73,11 +73,11 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing tableC
 	if err := d.conn.QueryRow(ctx, d.sql.Text("find_installation")).Scan(&other); err != nil {
 		return err
 	}
-	if other.IsPublic() {
+	if other.IsDefault() {
 		return nil
 	}
 
-	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema public for a second installation",
+	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema likewise for a second installation",
 		other)
 }
 

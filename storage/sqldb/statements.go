@@ -169,10 +169,11 @@ func Parameters(sql string) []string {
 // castParameter matches an SQL parameter with a cast, such as $1::INT8[].
 var castParameter = regexp.MustCompile(`\$([0-9]+)::([A-Z0-9]+(?:\[\])?)`)
 
-// SchemaName names the SQL schema that holds the tables. Empty means public.
+// SchemaName names the SQL schema that holds the tables. Empty means the default, likewise.
 type SchemaName string
 
-const publicSchema = "public"
+// defaultSchema is not public, because new tables in public may inherit grants to the roles of other applications.
+const defaultSchema = "likewise"
 
 var safeName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
 
@@ -188,15 +189,15 @@ func (n SchemaName) Validate() error {
 	}
 }
 
-func (n SchemaName) String() string { return cmp.Or(string(n), publicSchema) }
+func (n SchemaName) String() string { return cmp.Or(string(n), defaultSchema) }
 
-// IsPublic reports whether n is the schema that a new database already has.
-func (n SchemaName) IsPublic() bool { return n.String() == publicSchema }
+// IsDefault reports whether n names the default schema.
+func (n SchemaName) IsDefault() bool { return n.String() == defaultSchema }
 
-// Identifier is the name in SQL. It is quoted, because it may be a keyword such as "like".
+// Identifier is the name in SQL. A chosen name is quoted, because it may be a keyword such as "like".
 func (n SchemaName) Identifier() string {
-	if n.IsPublic() {
-		return publicSchema
+	if n.IsDefault() {
+		return defaultSchema
 	}
 	return `"` + string(n) + `"`
 }

@@ -22,7 +22,7 @@ import (
 // the caller. The write is applied once, and its result says so.
 func TestCockroachWriteAppliesOnceUnderTransientErrors(t *testing.T) { // R20, R21
 	t.Parallel()
-	const insertChanges = "^INSERT INTO public.changes"
+	const insertChanges = "^INSERT INTO likewise.changes"
 	for name, rule := range map[string]fakecockroach.Rule{
 		"restart at the lock":                    {On: "^SELECT slot", Do: fakecockroach.Fail("40001")},
 		"more restarts than immediate retries":   {On: "^SELECT slot", Do: fakecockroach.Fail("40001"), Times: 6},

@@ -30,7 +30,7 @@ func TestCockroachMigrateKeepsOperatorSettings(t *testing.T) {
 	_, err := storagetest.Conn(t, e.url).Exec(t.Context(), "ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 14400")
 	require.NoError(t, err)
 
-	expiry := e.Inject(fakecockroach.Rule{On: "ALTER TABLE public.idempotency SET", Times: fakecockroach.Always, Do: fakecockroach.Fail("XXUUU")})
+	expiry := e.Inject(fakecockroach.Rule{On: "ALTER TABLE likewise.idempotency SET", Times: fakecockroach.Always, Do: fakecockroach.Fail("XXUUU")})
 	require.NoError(t, e.open(t).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	require.Equal(t, "14400", e.gcTTL(t, "counter_shards"))
 	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
@@ -42,7 +42,7 @@ func TestCockroachResumedMigrateConfiguresZones(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	s := e.open(t)
-	e.Inject(fakecockroach.Rule{On: "ALTER TABLE public.slots CONFIGURE ZONE", Do: fakecockroach.FailAndClose("57P01")})
+	e.Inject(fakecockroach.Rule{On: "ALTER TABLE likewise.slots CONFIGURE ZONE", Do: fakecockroach.FailAndClose("57P01")})
 	require.Error(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	require.Equal(t, "600", e.gcTTL(t, "slots"))

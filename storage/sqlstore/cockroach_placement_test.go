@@ -32,7 +32,7 @@ func TestCockroachWritesSucceedWithoutPlacement(t *testing.T) { // R42, R43
 	t.Parallel()
 	for name, inject := range map[string]func(*testing.T, *emulated) (heal func()){
 		"unreadable placement": func(_ *testing.T, e *emulated) func() {
-			return e.Inject(fakecockroach.Rule{On: "FROM public.placements", Do: fakecockroach.Fail("XXUUU"), Times: fakecockroach.Always}).Heal
+			return e.Inject(fakecockroach.Rule{On: "FROM likewise.placements", Do: fakecockroach.Fail("XXUUU"), Times: fakecockroach.Always}).Heal
 		},
 		"incomplete placement": func(t *testing.T, e *emulated) func() {
 			t.Helper()
@@ -69,7 +69,7 @@ func TestCockroachTopologyReloadsPlacement(t *testing.T) {
 		before := len(e.Sent())
 		_, err := s.Schema.Topology(t.Context())
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM public.placements")
+		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM likewise.placements")
 	}
 }
 

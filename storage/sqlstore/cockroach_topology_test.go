@@ -42,7 +42,7 @@ func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 
 func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
-	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS public.placements", "INSERT INTO public.placements", "EXISTS public.counter_shards", "INSERT INTO public.slots", "INSERT INTO public.topology"} {
+	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS likewise.placements", "INSERT INTO likewise.placements", "EXISTS likewise.counter_shards", "INSERT INTO likewise.slots", "INSERT INTO likewise.topology"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
 			e := unmigrated(t)
@@ -166,7 +166,7 @@ func TestCockroachApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	ours := "ALTER TABLE " + e.name(t) + ".public.reactions SET LOCALITY REGIONAL BY ROW AS home_region_2"
+	ours := "ALTER TABLE " + e.name(t) + ".likewise.reactions SET LOCALITY REGIONAL BY ROW AS home_region_2"
 	e.showJobs([]string{"41", "running", "CREATE INDEX ON shop.public.orders (customer)"}, []string{"42", "paused", ours})
 	plan := planFor(t, s, schema.Target{Served: storagetest.HomesOf("eu"), MoveRows: true})
 	wantNote := ours + " (job 42, paused: RESUME JOB 42, or CANCEL JOB 42)"
@@ -188,7 +188,7 @@ func TestCockroachApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
 		want   schema.Target
 		hasDDL bool
 	}{
-		"a plan without DDL":           {"ALTER TABLE %s.public.reactions ADD COLUMN x INT8", schema.Target{Served: storagetest.HomesOf("eu")}, false},
+		"a plan without DDL":           {"ALTER TABLE %s.likewise.reactions ADD COLUMN x INT8", schema.Target{Served: storagetest.HomesOf("eu")}, false},
 		"a change in another database": {"CREATE INDEX ON shop.public.orders (customer)", schema.Target{Served: storagetest.HomesOf("eu"), Survive: schema.SurviveZone}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

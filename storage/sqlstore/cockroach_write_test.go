@@ -37,8 +37,8 @@ func (e *emulated) sentSince(n int, prefix string) (found []string) {
 
 const (
 	lockHead    = "SELECT slot, next_offset, counts_async"
-	touchHead   = "UPDATE public.slots SET next_offset = next_offset"
-	advanceHead = "UPDATE public.slots SET next_offset = CASE"
+	touchHead   = "UPDATE likewise.slots SET next_offset = next_offset"
+	advanceHead = "UPDATE likewise.slots SET next_offset = CASE"
 )
 
 // likeConcurrently has the users like a video concurrently. Every write must succeed and
@@ -191,7 +191,7 @@ func TestCockroachUnavailableRegionDoesNotFailOtherRegions(t *testing.T) {
 	_, err := s.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	likeConcurrently(t, s, "dog", usersOf("dog", 0, 1)...)
-	lost := e.Inject(fakecockroach.Rule{On: "FROM public.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
+	lost := e.Inject(fakecockroach.Rule{On: "FROM likewise.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
 	var stalled []<-chan txn.Reply
 	for _, slot := range []storage.Slot{200, 201} {
 		stalled = append(stalled, setAsync(t.Context(), s, set("dog", usersOf("dog", slot, 1)[0], storage.Like)))
@@ -226,7 +226,7 @@ func TestCockroachFailedTransactionKeepsConnection(t *testing.T) { // R43
 				do()
 				return int(s.DB.Writes.Stat().NewConnsCount() - before)
 			}
-			refusing := e.Inject(fakecockroach.Rule{On: "FROM public.slots", Do: fakecockroach.Fail(state), Times: 24})
+			refusing := e.Inject(fakecockroach.Rule{On: "FROM likewise.slots", Do: fakecockroach.Fail(state), Times: 24})
 			require.LessOrEqual(t, opened(func() { likeConcurrently(t, s, "dog", users(0, 12)...) }), 12, "at most one connection per concurrent write")
 			require.Equal(t, 24, refusing.Hits())
 			storagetest.Audit(t, e.direct)

@@ -60,8 +60,8 @@ func standbyAfterDataLoss(t *testing.T) []string {
 func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	t.Parallel()
 	server, here := dedicatedServer(t)
-	_, err := storagetest.Conn(t, here).Exec(t.Context(), `CREATE ROLE app LOGIN PASSWORD 'app';
-		GRANT ALL ON ALL TABLES IN SCHEMA public TO app; REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`)
+	_, err := storagetest.Conn(t, here).Exec(t.Context(), `CREATE ROLE app LOGIN PASSWORD 'app'; GRANT USAGE ON SCHEMA likewise TO app;
+		GRANT ALL ON ALL TABLES IN SCHEMA likewise TO app; REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`)
 	require.NoError(t, err)
 	limited, err := url.Parse(here)
 	require.NoError(t, err)

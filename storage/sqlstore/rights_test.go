@@ -27,7 +27,7 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	t.Parallel()
 	migrated := storagetest.URL(t)
 	open := func(grants ...string) *sqlstore.Store {
-		return storagetest.Open(t, modifyURL(t, migrated, createTestRole(t, migrated, grants...), ""))
+		return storagetest.Open(t, modifyURL(t, migrated, createTestRole(t, migrated, append(grants, "GRANT USAGE ON SCHEMA likewise TO $ROLE")...), ""))
 	}
 	nothing := open()
 	_, err := nothing.Schema.Topology(t.Context())
@@ -35,7 +35,7 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	_, err = nothing.NextIncarnation(t.Context(), "node-1")
 	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
 
-	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA public TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
+	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA likewise TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
 	_, err = reader.Schema.Topology(t.Context())
 	require.NoError(t, err)
 	refused := requireConnectError(t, reader.DB.CheckRights(t.Context()))
@@ -43,7 +43,7 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	require.Subset(t, refused.Missing, []string{"UPDATE on slots", "DELETE on changes"})
 	require.NotContains(t, refused.Missing, "INSERT on changes")
 
-	all := open("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO $ROLE")
+	all := open("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA likewise TO $ROLE")
 	require.NoError(t, all.DB.CheckRights(t.Context()))
 }
 
@@ -100,7 +100,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	reader := storagetest.Open(t, as[sqldb.ReadRole], func(c *sqlstore.Config) { c.ReadOnly = true })
 	_, err = reconcile.Reconciler{Store: reader.DB}.Measure(t.Context(), "cat")
 	require.NoError(t, err, "reconcile --dry-run")
-	require.EqualValues(t, 1, storagetest.Number(t, storagetest.Conn(t, as[sqldb.SiteRole]), "SELECT count(*) FROM video_counts"))
+	require.EqualValues(t, 1, storagetest.Number(t, storagetest.Conn(t, as[sqldb.SiteRole]), "SELECT count(*) FROM likewise.video_counts"))
 
 	for role, forbidden := range map[string][]string{
 		sqldb.WriteRole:        {"DELETE FROM audits", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
@@ -109,7 +109,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		sqldb.SiteRole:         {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
 	} {
 		conn := storagetest.Conn(t, as[role])
-		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off")
+		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off; SET search_path = likewise")
 		require.NoError(t, err)
 		for _, sql := range forbidden {
 			_, err := conn.Exec(t.Context(), sql)

@@ -21,7 +21,7 @@ func foreignTable(table, create string) scenario {
 		t.Helper()
 		storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 		url := storagetest.EmptyURL(t)
-		storagetest.Exec(t, storagetest.Conn(t, url), create)
+		storagetest.Exec(t, storagetest.Conn(t, url), "CREATE SCHEMA likewise; "+create)
 		conn := storagetest.Conn(t, url)
 		const relations = "SELECT count(*) FROM pg_class"
 		before := storagetest.Number(t, conn, relations)

@@ -154,7 +154,8 @@ func TestStandbyInPrimaryURLIsSkipped(t *testing.T) { // R4
 func TestCheckRightsCoversFollowerUser(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	user := createTestRole(t, text, "GRANT SELECT ON videos, counter_shards, cursors, slots, reactions, changes, audits TO $ROLE")
+	user := createTestRole(t, text, `GRANT USAGE ON SCHEMA likewise TO $ROLE;
+		GRANT SELECT ON videos, counter_shards, cursors, slots, reactions, changes, audits TO $ROLE`)
 	proxy, proxied := startProxy(t, storagetest.SharedStandbyURL(t, text))
 	core, logs := observer.New(zapcore.WarnLevel)
 	store := storagetest.Open(t, text, func(c *sqlstore.Config) {

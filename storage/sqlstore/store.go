@@ -32,7 +32,7 @@ type Config struct {
 	// CockroachDB needs no separate server, so there FollowerURL defaults to URL.
 	FollowerURL string `name:"follower-url" placeholder:"URL" group:"Database:" help:"Read counts and opted-in own reactions from this region's standby (PostgreSQL) or gateways (CockroachDB). Without it, or if they fail or lag, read the primary."`
 
-	Schema sqldb.SchemaName `placeholder:"NAME" group:"Database:" help:"Use the tables in this SQL schema. Default: public."`
+	Schema sqldb.SchemaName `placeholder:"NAME" group:"Database:" help:"Use the tables in this SQL schema. Default: likewise."`
 
 	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
 	ReadOnly bool `kong:"-"`

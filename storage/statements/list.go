@@ -25,9 +25,6 @@ func List(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement
 	if err != nil {
 		return nil, err
 	}
-	if spec.Name.IsPublic() { // migrate creates the schema public if the operator has dropped it
-		steps = append(steps, schema.CreateSchema(spec.Name))
-	}
 
 	plans, err := examplePlans(spec, dialect, database)
 	if err != nil {

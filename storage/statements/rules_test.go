@@ -148,7 +148,7 @@ func compiled(pattern string) *regexp.Regexp {
 
 // unquoted empties the string literals of a statement and removes the schema from table names.
 func unquoted(sql string) string {
-	sql = strings.ReplaceAll(sql, "public.", "")
+	sql = strings.ReplaceAll(sql, "likewise.", "")
 	return compiled(`'(?:[^']|'')*'|\$\$.*\$\$`).ReplaceAllString(sql, "''")
 }
 

@@ -16,7 +16,8 @@ import (
 
 // startNodes starts one process for each node, initializes the cluster, and waits until every node answers.
 func (s *Server) startNodes(ctx context.Context) (err error) {
-	s.url = &url.URL{Scheme: "postgres", User: url.User("root"), RawQuery: "sslmode=disable"}
+	// The search path lets the SQL of tests name Likewise's tables without their schema.
+	s.url = &url.URL{Scheme: "postgres", User: url.User("root"), RawQuery: "sslmode=disable&search_path=likewise,public"}
 	regions := s.options.Regions
 	perRegion := s.options.NodesPerRegion
 	nodes := len(regions) * perRegion

@@ -14,6 +14,7 @@ import (
 	"likewise/deploy/local/process"
 )
 
+// superuser has the name of Likewise's default schema, so this user's SQL finds the tables without naming the schema.
 const superuser = "likewise"
 
 // The files that this package adds to a data folder.

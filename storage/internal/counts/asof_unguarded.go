@@ -18,7 +18,7 @@ func withAsOf(text string) string {
 	}
 
 	return strings.NewReplacer(
-		"(SELECT h.beat_at FROM public.heartbeat AS h WHERE h.name = 'primary')", "pg_last_xact_replay_timestamp()",
+		"(SELECT h.beat_at FROM likewise.heartbeat AS h WHERE h.name = 'primary')", "pg_last_xact_replay_timestamp()",
 		"unnest($1::TEXT[])", "unnest((SELECT $1::TEXT[] FROM pg_sleep(0.01)))",
 	).Replace(text)
 }

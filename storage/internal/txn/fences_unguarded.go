@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async, now() FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
+	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async, now() FROM likewise.slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
 
 	// lockAndReadSQL is deliberately wrong, to prove that tests detect the bug. It locks and reads in one
 	// statement, so at READ COMMITTED it returns rows from before its wait for the lock.
 	lockAndReadSQL = `
 SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot, now()
-  FROM slots AS s
+  FROM likewise.slots AS s
   LEFT JOIN (unnest($2::INT8[], $3::TEXT[], $4::TEXT[]) AS q (slot, video_id, user_id)
-       INNER JOIN reactions AS r ON r.slot = q.slot AND r.video_id = q.video_id AND r.user_id = q.user_id) ON r.slot = s.slot
+       INNER JOIN likewise.reactions AS r ON r.slot = q.slot AND r.video_id = q.video_id AND r.user_id = q.user_id) ON r.slot = s.slot
  WHERE s.slot = ANY ($1::INT8[]) ORDER BY s.slot FOR UPDATE OF s`
 
 	unfencedInsertSQL = `
-INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
+INSERT INTO likewise.reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
 SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coalesce(u.updated_at, now())
   FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::TIMESTAMPTZ[])
        AS u (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
@@ -31,14 +31,14 @@ SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coa
    SET reaction = excluded.reaction, version = excluded.version, counter_slot = excluded.counter_slot, updated_at = excluded.updated_at`
 
 	unfencedUpdateSQL = `
-UPDATE reactions AS r
+UPDATE likewise.reactions AS r
    SET reaction = u.reaction, version = u.version, counter_slot = u.counter_slot, updated_at = coalesce(u.updated_at, now())
   FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[], $9::TIMESTAMPTZ[])
        AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read, updated_at)
  WHERE r.slot = u.slot AND r.video_id = u.video_id AND r.user_id = u.user_id AND $8::INT8 > 0`
 
 	unfencedHeadsSQL = `
-UPDATE slots AS s SET next_offset = greatest(s.next_offset, u.next_offset)
+UPDATE likewise.slots AS s SET next_offset = greatest(s.next_offset, u.next_offset)
   FROM unnest($1::INT8[], $2::INT8[], $3::INT8[]) AS u (slot, offset_read, next_offset)
  WHERE s.slot = u.slot`
 )

@@ -19,7 +19,7 @@ import (
 type Restore struct {
 	File        string `arg:"" help:"Restore this file of \"pg_dump --format custom\"."`
 	DatabaseURL string `required:"" env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect directly to this PostgreSQL primary, as the owner of the tables."`
-	Schema      string `env:"LIKEWISE_SCHEMA" default:"public" placeholder:"NAME" help:"Restore the tables of this SQL schema."`
+	Schema      string `env:"LIKEWISE_SCHEMA" default:"likewise" placeholder:"NAME" help:"Restore the tables of this SQL schema."`
 	Yes         bool   `help:"Confirm that the backup replaces existing tables."`
 }
 

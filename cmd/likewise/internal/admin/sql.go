@@ -16,7 +16,7 @@ type SQL struct {
 	DB          string   `name:"db" default:"cockroach" enum:"cockroach,postgres" help:"Print the statements for cockroach or postgres."`
 	Survive     string   `placeholder:"GOAL" help:"Make CockroachDB survive the loss of a zone or a region. Default: region if there are three regions or more."`
 	DatabaseURL string   `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Take the database's name from this URL, instead of likewise. The command does not connect."`
-	Schema      string   `env:"LIKEWISE_SCHEMA" default:"public" placeholder:"NAME" help:"Put the tables into this SQL schema."`
+	Schema      string   `env:"LIKEWISE_SCHEMA" default:"likewise" placeholder:"NAME" help:"Put the tables into this SQL schema."`
 	JSON        bool     `name:"json" help:"Print JSON, with the parameters of each statement."`
 }
 

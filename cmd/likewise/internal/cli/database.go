@@ -21,7 +21,7 @@ import (
 // DatabaseFlags name the database of a command that connects to it directly.
 type DatabaseFlags struct {
 	DatabaseURL string `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. Without it, use the running demo's."`
-	Schema      string `env:"LIKEWISE_SCHEMA" default:"public" placeholder:"NAME" help:"Use the tables in this SQL schema."`
+	Schema      string `env:"LIKEWISE_SCHEMA" default:"likewise" placeholder:"NAME" help:"Use the tables in this SQL schema."`
 }
 
 // Validate checks the URL and the schema's name. kong calls it.

@@ -23,7 +23,7 @@ import (
 type Migrate struct {
 	cli.ConfigFlag
 	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
-	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of public."`
+	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of likewise."`
 	Regions     []string `required:"" placeholder:"NAME" help:"Name the regions, the primary's region first. On PostgreSQL, that region serves all 256 slots of a new database. On CockroachDB, the regions share the slots."`
 	Spread      bool     `help:"Divide a new database's slots among all regions on PostgreSQL too. Writes far from the primary are then slower."`
 	Survive     string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region. With region, each commit waits for a second region. Default: region with three regions or more."`

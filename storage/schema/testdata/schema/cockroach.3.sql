@@ -28,8 +28,11 @@ SET database = "likewise";
 -- Keeps the locality of new tables changeable.
 SELECT set_config(name, 'off', false) FROM pg_catalog.pg_settings WHERE name = 'create_table_with_schema_locked';
 
+-- The schema that holds all tables.
+CREATE SCHEMA IF NOT EXISTS likewise;
+
 -- The region that stores each slot's rows. The highest placement is the current one. Each placement has its own column in every REGIONAL BY ROW table.
-CREATE TABLE IF NOT EXISTS public.placements (
+CREATE TABLE IF NOT EXISTS likewise.placements (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -41,14 +44,14 @@ CREATE TABLE IF NOT EXISTS public.placements (
 ) LOCALITY GLOBAL;
 
 -- Inserts placement 1 atomically. A later or concurrent migration leaves it unchanged.
-INSERT INTO public.placements (placement, slot, region)
+INSERT INTO likewise.placements (placement, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM public.placements)
+ WHERE NOT EXISTS (SELECT 1 FROM likewise.placements)
     ON CONFLICT (placement, slot) DO NOTHING;
 
 -- The placements that were started. A number is never reused, so its column has one meaning in every table, even if another process resumes or abandons the move.
-CREATE TABLE IF NOT EXISTS public.moves (
+CREATE TABLE IF NOT EXISTS likewise.moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -60,7 +63,7 @@ CREATE TABLE IF NOT EXISTS public.moves (
 ) LOCALITY GLOBAL;
 
 -- One row for each schema version that a migration completed. oldest_binary is the lowest schema version of a binary that may use it. schema_hash is the hash of the statements that created the schema.
-CREATE TABLE IF NOT EXISTS public.likewise_versions (
+CREATE TABLE IF NOT EXISTS likewise.likewise_versions (
     version       INT8 NOT NULL,
     oldest_binary INT8 NOT NULL,
     schema_hash   TEXT NOT NULL,
@@ -68,10 +71,10 @@ CREATE TABLE IF NOT EXISTS public.likewise_versions (
 ) LOCALITY GLOBAL;
 
 -- Every role may read the version, because nodes and commands check the version at their start.
-GRANT SELECT ON TABLE public.likewise_versions TO public;
+GRANT SELECT ON TABLE likewise.likewise_versions TO public;
 
 -- The incarnation of each node name. It rises with each start and orders the node's gossip messages.
-CREATE TABLE IF NOT EXISTS public.nodes (
+CREATE TABLE IF NOT EXISTS likewise.nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
     started_at  TIMESTAMPTZ NOT NULL,
@@ -80,7 +83,7 @@ CREATE TABLE IF NOT EXISTS public.nodes (
 ) LOCALITY GLOBAL;
 
 -- The videos whose state an administrator has set. A video without a row is active. sequence_number orders the last changes of the states. It comes from likewise_video_sequence.
-CREATE TABLE IF NOT EXISTS public.videos (
+CREATE TABLE IF NOT EXISTS likewise.videos (
     video_id        TEXT        NOT NULL,
     state           INT2        NOT NULL,
     generation      INT8        NOT NULL DEFAULT 1,
@@ -91,10 +94,10 @@ CREATE TABLE IF NOT EXISTS public.videos (
 ) LOCALITY GLOBAL;
 
 -- A node finds the states that have changed since its last poll.
-CREATE INDEX IF NOT EXISTS videos_by_sequence ON public.videos (sequence_number);
+CREATE INDEX IF NOT EXISTS videos_by_sequence ON likewise.videos (sequence_number);
 
 -- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table. If counts_async is true, a write leaves the counter shards to the projector.
-CREATE TABLE IF NOT EXISTS public.slots (
+CREATE TABLE IF NOT EXISTS likewise.slots (
     slot         INT8 NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END) STORED,
@@ -106,13 +109,13 @@ CREATE TABLE IF NOT EXISTS public.slots (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Every batch writes a new version of a head. Only short snapshot reads need old versions, so these versions can expire early.
-ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
+ALTER TABLE likewise.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 
 -- One head per slot.
-INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
+INSERT INTO likewise.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
 -- The source of truth: one row per (video, user). reaction 0 is a tombstone. updated_at is when the user reacted. It is the time of the write, except that an import or a merge gives a like or dislike an older time. backdated_at is the time of such a write. It is NULL after any other write, and so takes no space. The key begins with the slot, so that a hot video does not create a hot range.
-CREATE TABLE IF NOT EXISTS public.reactions (
+CREATE TABLE IF NOT EXISTS likewise.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT        NOT NULL,
     user_id      TEXT        NOT NULL,
@@ -131,13 +134,13 @@ CREATE TABLE IF NOT EXISTS public.reactions (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- The sweeper finds tombstones by their age.
-CREATE INDEX IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
+CREATE INDEX IF NOT EXISTS reactions_tombstones ON likewise.reactions (slot, updated_at) WHERE reaction = 0;
 
 -- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
-CREATE INDEX IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
+CREATE INDEX IF NOT EXISTS reactions_by_user ON likewise.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
 
 -- A video's counts are the sum of its counter shards. rev starts at the current time in microseconds and rises by one per update.
-CREATE TABLE IF NOT EXISTS public.counter_shards (
+CREATE TABLE IF NOT EXISTS likewise.counter_shards (
     video_id     TEXT        NOT NULL,
     counter_slot INT8        NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
@@ -153,10 +156,10 @@ CREATE TABLE IF NOT EXISTS public.counter_shards (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Keeps old row versions for an hour. A region that is cut off can read counts that far back.
-ALTER TABLE public.counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
+ALTER TABLE likewise.counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
 -- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id. cause says why the reaction changed. NULL means that the user changed it.
-CREATE TABLE IF NOT EXISTS public.changes (
+CREATE TABLE IF NOT EXISTS likewise.changes (
     slot         INT8        NOT NULL,
     log_offset   INT8        NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
@@ -176,7 +179,7 @@ CREATE TABLE IF NOT EXISTS public.changes (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- The results of writes that had an idempotency key. Every read filters by expires_at.
-CREATE TABLE IF NOT EXISTS public.idempotency (
+CREATE TABLE IF NOT EXISTS likewise.idempotency (
     slot         INT8        NOT NULL,
     user_id      TEXT        NOT NULL,
     video_id     TEXT        NOT NULL,
@@ -194,10 +197,10 @@ CREATE TABLE IF NOT EXISTS public.idempotency (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- The database deletes expired idempotency records.
-ALTER TABLE public.idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
+ALTER TABLE likewise.idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
 
 -- The position of each background job in each slot. The cursor 'counts' belongs to the projector: the counter shards include the changes before next_offset, and every write acknowledged before as_of. A job that scans a table instead of the log stores its position in last_key.
-CREATE TABLE IF NOT EXISTS public.cursors (
+CREATE TABLE IF NOT EXISTS likewise.cursors (
     name        TEXT        NOT NULL,
     slot        INT8        NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
@@ -211,21 +214,21 @@ CREATE TABLE IF NOT EXISTS public.cursors (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Count reads find the cursors of asynchronous slots. With synchronous counting, the index has no entry with the name 'counts'. PostgreSQL has no such index: with as_of in an index, each update by the projector would leave dead index entries for count reads to visit.
-CREATE INDEX IF NOT EXISTS cursors_async ON public.cursors (name, slot, as_of) WHERE as_of < 'infinity';
+CREATE INDEX IF NOT EXISTS cursors_async ON likewise.cursors (name, slot, as_of) WHERE as_of < 'infinity';
 
 -- Count reads also read the cursors, so old cursors must stay as long as old counter shards.
-ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
+ALTER TABLE likewise.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
 -- Every slot starts with synchronous counting, which has the as-of 'infinity' and ignores next_offset.
-INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
+INSERT INTO likewise.cursors (name, slot, next_offset, as_of, updated_at)
 SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;
 
 -- The reconciler's scan of all videos has one cursor, in slot 0. The cursor 'repairs' holds the next sequence_number of the table audits.
-INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
+INSERT INTO likewise.cursors (name, slot, next_offset, as_of, updated_at)
 VALUES ('reconcile', 0, 1, now(), now()), ('repairs', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
 
 -- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide. The first row of each transaction has a sequence_number, which comes from the cursor 'repairs'.
-CREATE TABLE IF NOT EXISTS public.audits (
+CREATE TABLE IF NOT EXISTS likewise.audits (
     video_id        TEXT        NOT NULL,
     counter_slot    INT8        NOT NULL,
     repair          INT8        NOT NULL,
@@ -243,16 +246,16 @@ CREATE TABLE IF NOT EXISTS public.audits (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Audit records are listed newest first.
-CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id, counter_slot);
+CREATE INDEX IF NOT EXISTS audits_by_time ON likewise.audits (created_at, video_id, counter_slot);
 
 -- The audit records of one video are listed newest first.
-CREATE INDEX IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
+CREATE INDEX IF NOT EXISTS audits_by_video ON likewise.audits (video_id, created_at, counter_slot);
 
 -- A node finds the repairs since its last poll.
-CREATE INDEX IF NOT EXISTS audits_by_sequence ON public.audits (sequence_number);
+CREATE INDEX IF NOT EXISTS audits_by_sequence ON likewise.audits (sequence_number);
 
 -- One row for each erased user, and for each id that was merged into such a user. user_id is empty once the erasure is complete. An incomplete erasure undoes the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
-CREATE TABLE IF NOT EXISTS public.erasures (
+CREATE TABLE IF NOT EXISTS likewise.erasures (
     user_hash      TEXT        NOT NULL,
     user_id        TEXT        NOT NULL,
     cutoff         TIMESTAMPTZ NOT NULL,
@@ -262,23 +265,23 @@ CREATE TABLE IF NOT EXISTS public.erasures (
 ) LOCALITY GLOBAL;
 
 -- The job finds incomplete erasures.
-CREATE INDEX IF NOT EXISTS erasures_pending ON public.erasures (due_at) WHERE user_id <> '';
+CREATE INDEX IF NOT EXISTS erasures_pending ON likewise.erasures (due_at) WHERE user_id <> '';
 
 -- A write finds its user's incomplete erasure.
-CREATE INDEX IF NOT EXISTS erasures_by_user ON public.erasures (user_id, cutoff) WHERE user_id <> '';
+CREATE INDEX IF NOT EXISTS erasures_by_user ON likewise.erasures (user_id, cutoff) WHERE user_id <> '';
 
 -- The key for the hashes of erased user ids. It never changes, so every backup has it.
-CREATE TABLE IF NOT EXISTS public.erasure_key (
+CREATE TABLE IF NOT EXISTS likewise.erasure_key (
     id     INT8 NOT NULL,
     secret TEXT NOT NULL,
     CONSTRAINT erasure_key_pkey PRIMARY KEY (id)
 ) LOCALITY GLOBAL;
 
 -- The database draws the key, so that a printed schema holds no secret.
-INSERT INTO public.erasure_key (id, secret) VALUES (1, gen_random_uuid()::TEXT) ON CONFLICT (id) DO NOTHING;
+INSERT INTO likewise.erasure_key (id, secret) VALUES (1, gen_random_uuid()::TEXT) ON CONFLICT (id) DO NOTHING;
 
 -- One row for each imported file. An interrupted import continues after last_line. deleted maps each deleted video to the range of lines that the import rejected.
-CREATE TABLE IF NOT EXISTS public.likewise_imports (
+CREATE TABLE IF NOT EXISTS likewise.likewise_imports (
     file_hash  TEXT        NOT NULL,
     started_at TIMESTAMPTZ NOT NULL,
     last_line  INT8        NOT NULL,
@@ -288,13 +291,13 @@ CREATE TABLE IF NOT EXISTS public.likewise_imports (
 ) LOCALITY GLOBAL;
 
 -- The counts of each video that is not deleted. This view is the only stable SQL interface: its name and its columns never change.
-CREATE OR REPLACE VIEW public.video_counts AS
+CREATE OR REPLACE VIEW likewise.video_counts AS
 SELECT c.video_id, c.likes, c.dislikes
-  FROM (SELECT video_id, sum(likes)::INT8 AS likes, sum(dislikes)::INT8 AS dislikes FROM public.counter_shards GROUP BY video_id) AS c
- WHERE NOT EXISTS (SELECT 1 FROM public.videos AS v WHERE v.video_id = c.video_id AND v.state = 3);
+  FROM (SELECT video_id, sum(likes)::INT8 AS likes, sum(dislikes)::INT8 AS dislikes FROM likewise.counter_shards GROUP BY video_id) AS c
+ WHERE NOT EXISTS (SELECT 1 FROM likewise.videos AS v WHERE v.video_id = c.video_id AND v.state = 3);
 
 -- One row for each merge of an old user id into a new one, so that an erasure of the new id covers the old id. Both hashes use the key in erasure_key. sealed_id is the old id, encrypted with that key and the new id. It is NULL once an erasure covers the old id.
-CREATE TABLE IF NOT EXISTS public.likewise_merges (
+CREATE TABLE IF NOT EXISTS likewise.likewise_merges (
     new_hash  TEXT        NOT NULL,
     old_hash  TEXT        NOT NULL,
     merged_at TIMESTAMPTZ NOT NULL,
@@ -303,10 +306,10 @@ CREATE TABLE IF NOT EXISTS public.likewise_merges (
 ) LOCALITY GLOBAL;
 
 -- An erasure finds the sealed copies of its id.
-CREATE INDEX IF NOT EXISTS likewise_merges_by_old ON public.likewise_merges (old_hash, merged_at) WHERE sealed_id IS NOT NULL;
+CREATE INDEX IF NOT EXISTS likewise_merges_by_old ON likewise.likewise_merges (old_hash, merged_at) WHERE sealed_id IS NOT NULL;
 
 -- The region that serves each slot. The highest epoch is the current one.
-CREATE TABLE IF NOT EXISTS public.topology (
+CREATE TABLE IF NOT EXISTS likewise.topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -318,24 +321,24 @@ CREATE TABLE IF NOT EXISTS public.topology (
 ) LOCALITY GLOBAL;
 
 -- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
-INSERT INTO public.topology (epoch, slot, region)
+INSERT INTO likewise.topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM public.topology)
+ WHERE NOT EXISTS (SELECT 1 FROM likewise.topology)
     ON CONFLICT (epoch, slot) DO NOTHING;
 
 -- The next sequence_number of the table videos. A change of a state locks the only row, so the numbers are in commit order.
-CREATE TABLE IF NOT EXISTS public.likewise_video_sequence (
+CREATE TABLE IF NOT EXISTS likewise.likewise_video_sequence (
     id          INT8 NOT NULL,
     next_number INT8 NOT NULL,
     CONSTRAINT likewise_video_sequence_pkey PRIMARY KEY (id)
 ) LOCALITY GLOBAL;
 
 -- The numbers start at 1.
-INSERT INTO public.likewise_video_sequence (id, next_number) VALUES (1, 1) ON CONFLICT (id) DO NOTHING;
+INSERT INTO likewise.likewise_video_sequence (id, next_number) VALUES (1, 1) ON CONFLICT (id) DO NOTHING;
 
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary, schema_hash)
+INSERT INTO likewise.likewise_versions (version, oldest_binary, schema_hash)
 VALUES (1, 1, 'b68296a6457249b3')
     ON CONFLICT (version) DO NOTHING;
 
@@ -346,25 +349,25 @@ CREATE ROLE IF NOT EXISTS likewise_write LOGIN;
 GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 
 -- Nodes may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_write;
+GRANT USAGE ON SCHEMA likewise TO likewise_write;
 
 -- Nodes.
-GRANT SELECT ON TABLE public.topology, public.erasure_key, public.placements TO likewise_write;
+GRANT SELECT ON TABLE likewise.topology, likewise.erasure_key, likewise.placements TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT ON TABLE public.audits TO likewise_write;
+GRANT SELECT, INSERT ON TABLE likewise.audits TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, UPDATE ON TABLE public.slots, public.likewise_video_sequence TO likewise_write;
+GRANT SELECT, UPDATE ON TABLE likewise.slots, likewise.likewise_video_sequence TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, DELETE ON TABLE public.changes TO likewise_write;
+GRANT SELECT, INSERT, DELETE ON TABLE likewise.changes TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.cursors, public.erasures, public.likewise_imports, public.likewise_merges TO likewise_write;
+GRANT SELECT, INSERT, UPDATE ON TABLE likewise.nodes, likewise.videos, likewise.cursors, likewise.erasures, likewise.likewise_imports, likewise.likewise_merges TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE public.reactions, public.counter_shards, public.idempotency TO likewise_write;
+GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE likewise.reactions, likewise.counter_shards, likewise.idempotency TO likewise_write;
 
 -- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
@@ -382,10 +385,10 @@ CREATE ROLE IF NOT EXISTS likewise_read LOGIN;
 GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 
 -- Commands that only read may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_read;
+GRANT USAGE ON SCHEMA likewise TO likewise_read;
 
 -- Commands that only read.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits, public.placements TO likewise_read;
+GRANT SELECT ON TABLE likewise.topology, likewise.videos, likewise.counter_shards, likewise.cursors, likewise.slots, likewise.reactions, likewise.changes, likewise.audits, likewise.placements TO likewise_read;
 
 -- Commands that only read: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -400,10 +403,10 @@ CREATE ROLE IF NOT EXISTS likewise_counts_reader LOGIN;
 GRANT CONNECT ON DATABASE "likewise" TO likewise_counts_reader;
 
 -- A node's follower reads may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_counts_reader;
+GRANT USAGE ON SCHEMA likewise TO likewise_counts_reader;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.slots, public.reactions, public.changes, public.audits TO likewise_counts_reader;
+GRANT SELECT ON TABLE likewise.topology, likewise.videos, likewise.counter_shards, likewise.cursors, likewise.slots, likewise.reactions, likewise.changes, likewise.audits TO likewise_counts_reader;
 
 -- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';
@@ -418,10 +421,10 @@ CREATE ROLE IF NOT EXISTS likewise_site LOGIN;
 GRANT CONNECT ON DATABASE "likewise" TO likewise_site;
 
 -- A site's own queries may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_site;
+GRANT USAGE ON SCHEMA likewise TO likewise_site;
 
 -- A site's own queries.
-GRANT SELECT ON TABLE public.video_counts TO likewise_site;
+GRANT SELECT ON TABLE likewise.video_counts TO likewise_site;
 
 -- A site's own queries: a limit for every session.
 ALTER ROLE likewise_site SET default_transaction_read_only = 'on';

@@ -2,10 +2,10 @@
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "southamerica-east1";
 
 -- Assigns the slots to these regions in a new epoch. Running nodes read the new epoch within seconds.
-INSERT INTO public.topology (epoch, slot, region)
+INSERT INTO likewise.topology (epoch, slot, region)
 SELECT 2, slot, CASE WHEN slot <= 42 THEN 'us-east1' WHEN slot <= 51 THEN 'southamerica-east1' WHEN slot <= 94 THEN 'us-west1' WHEN slot <= 102 THEN 'southamerica-east1' WHEN slot <= 145 THEN 'europe-west1' WHEN slot <= 153 THEN 'southamerica-east1' WHEN slot <= 196 THEN 'europe-west4' WHEN slot <= 204 THEN 'southamerica-east1' WHEN slot <= 246 THEN 'asia-northeast1' ELSE 'southamerica-east1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE (SELECT max(epoch) FROM public.topology) = 1
+ WHERE (SELECT max(epoch) FROM likewise.topology) = 1
     ON CONFLICT (epoch, slot) DO NOTHING;
 
 -- Note: Run nodes in southamerica-east1 once the new epoch is active. Until they are up, the next region serves their slots.

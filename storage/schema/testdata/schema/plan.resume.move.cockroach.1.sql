@@ -1,78 +1,78 @@
 -- Unlocks the schema of reactions for the next step, on versions that lock tables.
-ALTER TABLE public."reactions" SET (schema_locked = false);
+ALTER TABLE likewise."reactions" SET (schema_locked = false);
 
 -- Moves the rows of reactions.
 -- This rewrites reactions.
-ALTER TABLE public."reactions" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."reactions" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Computes the new region of each row of counter_shards.
 -- This rewrites counter_shards.
-ALTER TABLE public."counter_shards" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+ALTER TABLE likewise."counter_shards" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN counter_slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END) STORED;
 
 -- Unlocks the schema of counter_shards for the next step, on versions that lock tables.
-ALTER TABLE public."counter_shards" SET (schema_locked = false);
+ALTER TABLE likewise."counter_shards" SET (schema_locked = false);
 
 -- Moves the rows of counter_shards.
 -- This rewrites counter_shards.
-ALTER TABLE public."counter_shards" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."counter_shards" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Computes the new region of each row of changes.
 -- This rewrites changes.
-ALTER TABLE public."changes" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+ALTER TABLE likewise."changes" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END) STORED;
 
 -- Unlocks the schema of changes for the next step, on versions that lock tables.
-ALTER TABLE public."changes" SET (schema_locked = false);
+ALTER TABLE likewise."changes" SET (schema_locked = false);
 
 -- Moves the rows of changes.
 -- This rewrites changes.
-ALTER TABLE public."changes" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."changes" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Computes the new region of each row of idempotency.
 -- This rewrites idempotency.
-ALTER TABLE public."idempotency" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+ALTER TABLE likewise."idempotency" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END) STORED;
 
 -- Unlocks the schema of idempotency for the next step, on versions that lock tables.
-ALTER TABLE public."idempotency" SET (schema_locked = false);
+ALTER TABLE likewise."idempotency" SET (schema_locked = false);
 
 -- Moves the rows of idempotency.
 -- This rewrites idempotency.
-ALTER TABLE public."idempotency" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."idempotency" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Computes the new region of each row of cursors.
 -- This rewrites cursors.
-ALTER TABLE public."cursors" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+ALTER TABLE likewise."cursors" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END) STORED;
 
 -- Unlocks the schema of cursors for the next step, on versions that lock tables.
-ALTER TABLE public."cursors" SET (schema_locked = false);
+ALTER TABLE likewise."cursors" SET (schema_locked = false);
 
 -- Moves the rows of cursors.
 -- This rewrites cursors.
-ALTER TABLE public."cursors" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."cursors" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Computes the new region of each row of audits.
 -- This rewrites audits.
-ALTER TABLE public."audits" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+ALTER TABLE likewise."audits" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN counter_slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END) STORED;
 
 -- Unlocks the schema of audits for the next step, on versions that lock tables.
-ALTER TABLE public."audits" SET (schema_locked = false);
+ALTER TABLE likewise."audits" SET (schema_locked = false);
 
 -- Moves the rows of audits.
 -- This rewrites audits.
-ALTER TABLE public."audits" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE likewise."audits" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Activates the placement after the rows have moved: writes name the new regions, and each region serves the slots that it stores. Running nodes read the new epoch and placement within seconds.
 WITH moved AS (
-    INSERT INTO public.placements (placement, slot, region)
-    SELECT placement, slot, region FROM public.moves
-     WHERE placement = 2 AND (SELECT max(placement) FROM public.placements) = 1 AND (SELECT max(epoch) FROM public.topology) = 1
+    INSERT INTO likewise.placements (placement, slot, region)
+    SELECT placement, slot, region FROM likewise.moves
+     WHERE placement = 2 AND (SELECT max(placement) FROM likewise.placements) = 1 AND (SELECT max(epoch) FROM likewise.topology) = 1
         ON CONFLICT (placement, slot) DO NOTHING
     RETURNING slot, region)
-INSERT INTO public.topology (epoch, slot, region)
+INSERT INTO likewise.topology (epoch, slot, region)
 SELECT 2, slot, region FROM moved
     ON CONFLICT (epoch, slot) DO NOTHING;
 

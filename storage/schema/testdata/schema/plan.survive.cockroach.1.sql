@@ -8,10 +8,10 @@ ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "us-west4";
 ALTER DATABASE "likewise" SURVIVE REGION FAILURE;
 
 -- Assigns the slots to these regions in a new epoch. Running nodes read the new epoch within seconds.
-INSERT INTO public.topology (epoch, slot, region)
+INSERT INTO likewise.topology (epoch, slot, region)
 SELECT 2, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'southamerica-east1' ELSE 'us-west4' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE (SELECT max(epoch) FROM public.topology) = 1
+ WHERE (SELECT max(epoch) FROM likewise.topology) = 1
     ON CONFLICT (epoch, slot) DO NOTHING;
 
 -- Note: Run nodes in southamerica-east1, us-west4 once the new epoch is active. Until they are up, the next region serves their slots.

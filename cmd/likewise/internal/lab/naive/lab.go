@@ -96,9 +96,9 @@ func (db *LabDB) Counts(ctx context.Context, video storage.VideoID) (c LabCounts
 
 // AddToCount changes a video's first counter shard without changing a reaction, so the count becomes wrong.
 func (db *LabDB) AddToCount(ctx context.Context, video storage.VideoID, likes int64) error {
-	tag, err := db.pool.Exec(ctx, `UPDATE counter_shards SET likes = likes + $2, rev = rev + 1
+	tag, err := db.pool.Exec(ctx, `UPDATE likewise.counter_shards SET likes = likes + $2, rev = rev + 1
 		WHERE video_id = $1 AND likes + $2 >= 0
-		AND counter_slot = (SELECT min(counter_slot) FROM counter_shards WHERE video_id = $1)`, video, likes)
+		AND counter_slot = (SELECT min(counter_slot) FROM likewise.counter_shards WHERE video_id = $1)`, video, likes)
 	if err == nil && tag.RowsAffected() == 0 {
 		return errors.New("the count cannot change further until the next check")
 	}
@@ -107,7 +107,7 @@ func (db *LabDB) AddToCount(ctx context.Context, video storage.VideoID, likes in
 
 // DeleteCount deletes a video's counter shards and keeps its reactions.
 func (db *LabDB) DeleteCount(ctx context.Context, video storage.VideoID) error {
-	_, err := db.pool.Exec(ctx, `DELETE FROM counter_shards WHERE video_id = $1`, video)
+	_, err := db.pool.Exec(ctx, `DELETE FROM likewise.counter_shards WHERE video_id = $1`, video)
 	return err
 }
 
