@@ -175,9 +175,9 @@ linters:
             - { pkg: likewise/regions/internal/testkit, desc: no test helper in the binary }
             - { pkg: likewise/storage/storagetest, desc: no test helper in the binary }
         deploy:
-          files: ["$all", "!$test", "!**/cmd/likewise/internal/{demo,lab}/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/cmd/likewise/internal/{demo,lab}/**", "!**/cmd/likewise/internal/{cli,server}/data.go", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
           deny:
-            - { pkg: likewise/deploy, desc: "only the demo, the Lab and tests start a deployment" }
+            - { pkg: likewise/deploy, desc: "only the demo, the Lab, --data and tests start a deployment" }
         # One way to do a thing.
         choices:
           # memberlist and http.Server accept only a *log.Logger.

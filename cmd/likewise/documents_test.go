@@ -126,8 +126,8 @@ func TestDocumentedCommandsRun(t *testing.T) {
 	dir, database, topologyDatabase := t.TempDir(), storagetest.EmptyURL(t), storagetest.URL(t)
 	node := startNode(t, slices.Concat([]string{"serve", "--region", "eu", "--database-url", database}, serve))
 	var state strings.Builder
-	require.NoError(t, cli.PrintJSON(&state, cli.DemoState{
-		PID: os.Getpid(), DatabaseURL: database, Regions: []cli.DemoRegion{{Name: "eu", Addrs: []string{node.addr}, OpsAddrs: []string{node.ops}}},
+	require.NoError(t, cli.PrintJSON(&state, cli.Deployment{
+		PID: os.Getpid(), DatabaseURL: database, Regions: []cli.RegionAddrs{{Name: "eu", Addrs: []string{node.addr}, OpsAddrs: []string{node.ops}}},
 	}))
 	for name, content := range map[string]string{
 		"likewise-demo.json": state.String(),

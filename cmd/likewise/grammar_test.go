@@ -71,7 +71,7 @@ func TestVariablesOfOtherCommandsThanServeAndMigrate(t *testing.T) {
 				require.Equal(t, []string{variable}, flag.Envs)
 			} else if len(flag.Envs) > 0 {
 				require.Equal(t, []string{variable}, flag.Envs)
-				require.Regexp(t, `^(addr|token|ca|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|tls-cert)$`, flag.Name, command.Path())
+				require.Regexp(t, `^(addr|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|tls-cert)$`, flag.Name, command.Path())
 			}
 		}
 	}
@@ -185,7 +185,7 @@ func TestNodeFlagsSelectTheNodeAndItsPort(t *testing.T) {
 	require.NoError(t, err)
 	requireURLs(cli.NodeFlags{}, "http://"+parsed.Serve.Server.Listen, "http://127.0.0.1:8180")
 
-	demo := cli.DemoState{PID: os.Getpid(), Regions: []cli.DemoRegion{
+	demo := cli.Deployment{PID: os.Getpid(), Regions: []cli.RegionAddrs{
 		{Name: "eu", Addrs: []string{"eu:1"}, OpsAddrs: []string{"eu:2"}},
 		{Name: "us", Addrs: []string{"us:1"}, OpsAddrs: []string{"us:2"}},
 	}}
@@ -195,7 +195,7 @@ func TestNodeFlagsSelectTheNodeAndItsPort(t *testing.T) {
 	requireURLs(cli.NodeFlags{Region: "us"}, "http://us:1", "http://us:2")
 	requireURLs(cli.NodeFlags{Addr: "https://node:8080"}, "https://node:8080", "https://node:8180")
 	requireURLs(cli.NodeFlags{Addr: "node:18080"}, "http://node:18080", "http://node:18080")
-	_, err = cli.DemoState{PID: os.Getppid()}.Publish()
+	_, err = cli.Deployment{PID: os.Getppid()}.Publish()
 	require.ErrorIs(t, err, cli.ErrOtherDemo)
 	require.NoError(t, remove())
 

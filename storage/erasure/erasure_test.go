@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 }
 
 func newJob(store *sqlstore.Store) *Job {
-	return NewJob(Eraser{store, time.Hour}, func() bool { return true }, zap.NewExample(), zap.NewNop(), nil)
+	return NewJob(Eraser{Store: store, Retention: time.Hour}, func() bool { return true }, zap.NewExample(), zap.NewNop(), nil)
 }
 
 func fastJob(store *sqlstore.Store) *Job {
@@ -70,7 +71,7 @@ func (db database) request(user storage.UserID) Receipt {
 }
 
 func (db database) erase(keep time.Duration) Result {
-	result, err := Eraser{db.store, keep}.Erase(db.Context(), person, func(Receipt) {})
+	result, err := Eraser{Store: db.store, Retention: keep}.Erase(db.Context(), person, func(Receipt) {})
 	require.NoError(db, err)
 	return result
 }
@@ -95,6 +96,19 @@ func (db database) tablesWithID() []string {
 	return slices.DeleteFunc(tables, func(table string) bool {
 		return db.number("SELECT count(*) FROM "+table+" AS t WHERE strpos(t::TEXT, '"+person+"') > 0") == 0
 	})
+}
+
+func TestEraseUndoesNothingUntilReceiptIsKept(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.like(person, 1)
+	job := fastJob(db.store)
+	job.eraser.Keep = func(Receipt) error { return syscall.ENOSPC }
+
+	_, err := job.eraser.Erase(t.Context(), person, func(Receipt) {})
+	require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
+	require.ErrorIs(t, job.pass(t.Context()), syscall.ENOSPC)
+	require.Equal(t, 1, db.likes())
 }
 
 // R55

@@ -98,6 +98,9 @@ func Pending(ctx context.Context, db *sqldb.DB) (int, time.Duration, error) {
 // ago, so the user's reactions from after the cutoff stay.
 func (j *Job) finish(ctx context.Context, key hashKey, r record, identity string) error {
 	j.audit.Info("erasing a user", zap.Stringer("receipt", key.receipt(r)))
+	if err := j.eraser.keep(key.receipt(r)); err != nil {
+		return err
+	}
 
 	began := time.Now()
 	err := j.eraser.undo(ctx, r.User, r.Cutoff, func() {

@@ -22,6 +22,15 @@ type Eraser struct {
 	// Retention is the longest time for which the node keeps a change, a tombstone or an idempotency
 	// record. 0 means that the node deletes none of these rows.
 	Retention time.Duration
+	// Keep, if set, stores a receipt outside the database. No reaction is undone until Keep has succeeded.
+	Keep func(Receipt) error
+}
+
+func (e Eraser) keep(receipt Receipt) error {
+	if e.Keep == nil {
+		return nil
+	}
+	return e.Keep(receipt)
 }
 
 // Erase stores an erasure request, and undoes all the user's reactions before it returns. The erasure therefore does
@@ -30,9 +39,15 @@ type Eraser struct {
 //
 // Erase also undoes the reactions that merged ids made before their merge.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	_, rows, err := request(ctx, e.Store.DB, user, log)
+	receipts, rows, err := request(ctx, e.Store.DB, user, log)
 	if err != nil {
 		return Result{}, err
+	}
+
+	for _, receipt := range receipts {
+		if err := e.keep(receipt); err != nil {
+			return Result{}, errors.Join(storage.ErrOutcomeUnknown, err)
+		}
 	}
 
 	own, err := e.finish(ctx, rows[0], rows[1:])

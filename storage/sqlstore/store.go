@@ -25,7 +25,7 @@ import (
 type Config struct {
 	// URL is the address of the primary: postgres://user@host:port/name. On CockroachDB it names
 	// database nodes in this process's region.
-	URL string `name:"database-url" required:"" placeholder:"URL" help:"Connect to this primary database."`
+	URL string `name:"database-url" placeholder:"URL" help:"Connect to this primary database."`
 
 	// FollowerURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
 	// it names this region's hot standby. If FollowerURL is empty, the primary serves counts.

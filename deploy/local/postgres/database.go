@@ -24,6 +24,7 @@ const (
 const (
 	uniqueViolation   = "23505"
 	syntaxError       = "42601"
+	duplicateObject   = "42710"
 	duplicateDatabase = "42P04"
 )
 

@@ -111,7 +111,7 @@ func (d *dataDir) appendFile(name, content string) error {
 		return err
 	}
 	_, err = f.WriteString(content)
-	return errors.Join(err, f.Close())
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // openAppend opens or creates a file in the folder. It follows no symbolic link out of the folder,

@@ -57,10 +57,10 @@ func killChildren(ctx context.Context, postmaster *process.Process) error {
 	return process.AwaitEnd(ctx, children...)
 }
 
-// These constants limit the retries of [Server.Restart]. Retries are needed after a crash, because PostgreSQL refuses
-// to start until all processes of the crashed server have exited.
+// These constants limit the retries of runAfterCrash. Retries are needed after a crash, because PostgreSQL refuses
+// to start until all processes of the crashed server have exited. An immediate shutdown can take 5 s.
 const (
-	restartAttempts = 20
+	restartAttempts = 60
 	restartBackoff  = 100 * time.Millisecond
 )
 
@@ -83,6 +83,11 @@ func (s *Server) Restart(ctx context.Context) error {
 		return err
 	}
 
+	return s.runAfterCrash(ctx)
+}
+
+// runAfterCrash starts the postmaster, and retries if the postmaster exits during its start.
+func (s *Server) runAfterCrash(ctx context.Context) error {
 	for attempt := 1; ; attempt++ {
 		if _, err := s.run(ctx); attempt == restartAttempts || !errors.Is(err, process.ErrExited) {
 			return err

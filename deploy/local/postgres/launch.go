@@ -83,7 +83,7 @@ func (s *Server) run(ctx context.Context) (version string, err error) {
 	child, err := process.Start(process.Spec{
 		Path:         s.programs.path("postgres"),
 		Args:         s.arguments(),
-		Env:          environment(),
+		Env:          append(environment(), s.data.stalePidVariable()...),
 		Output:       log,
 		User:         s.data.owner.credential,
 		Within:       s.options.Within,
@@ -130,9 +130,11 @@ func (s *Server) arguments() []string {
 		"log_timezone":            "UTC",
 	}
 
-	if s.programs.major >= 13 {
+	switch {
+	case s.options.privateDir != "": // has no standby
+	case s.programs.major >= 13:
 		settings["wal_keep_size"] = strconv.Itoa(keptWALMegabytes)
-	} else {
+	default:
 		settings["wal_keep_segments"] = strconv.Itoa(keptWALMegabytes / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {

@@ -74,6 +74,8 @@ type Options struct {
 	StartTimeout time.Duration
 	// Progress, if set, receives one line before each slow step.
 	Progress func(string)
+
+	privateDir string // set only by StartPrivate
 }
 
 // FromEnvironment returns the options that LIKEWISE_POSTGRES_URL and LIKEWISE_POSTGRES_BIN select.

@@ -35,7 +35,7 @@ func obtainPrograms(ctx context.Context, o Options, data dataDir) (programs, err
 	if o.BinDir != "" {
 		p, err := inspect(ctx, data.owner, o.BinDir)
 		if err == nil && data.major != 0 && p.major != data.major {
-			err = fmt.Errorf("the data folder was made by PostgreSQL %d, but the programs are version %d: name another folder", data.major, p.major)
+			err = fmt.Errorf("the data folder was made by PostgreSQL %d, not %d: install that version, and name its programs", data.major, p.major)
 		}
 		return p, err
 	}
@@ -47,7 +47,11 @@ func obtainPrograms(ctx context.Context, o Options, data dataDir) (programs, err
 		return programs{}, context.Cause(ctx)
 	}
 	if data.major != 0 {
-		return programs{}, fmt.Errorf("the data folder was made by PostgreSQL %d: install that version, or name another folder", data.major)
+		return programs{}, fmt.Errorf("the data folder was made by PostgreSQL %d: install that version; "+
+			"to change the version, restore a backup in a new folder", data.major)
+	}
+	if o.privateDir != "" { // a download would get no security updates
+		return programs{}, fmt.Errorf("PostgreSQL's server programs are missing. %s", installAdvice())
 	}
 
 	dir, err := download(ctx, mavenCentral, cacheDir(), o.Progress)

@@ -101,12 +101,18 @@ func (s *Server) start(ctx context.Context) (err error) {
 	if err := s.data.owner.checkAccess(s.data.path); err != nil {
 		return err
 	}
+
+	if s.options.privateDir != "" {
+		return s.launchPrivate(ctx)
+	}
 	return s.launch(ctx)
 }
 
 // initialize fills the empty data folder.
 func (s *Server) initialize(ctx context.Context) error {
 	switch temporary := s.options.DataDir == ""; {
+	case s.options.privateDir != "":
+		return s.initializePrivate(ctx)
 	case temporary && s.options.CacheInitdb:
 		return s.data.initializeFromCache(ctx, s.programs, s.temp.path)
 	case temporary || s.options.Durability != Durable:

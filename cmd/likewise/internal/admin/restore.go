@@ -18,9 +18,10 @@ import (
 // Restore is the command "restore".
 type Restore struct {
 	File        string `arg:"" help:"Restore this file of \"pg_dump --format custom\"."`
-	DatabaseURL string `required:"" env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect directly to this PostgreSQL primary, as the owner of the tables."`
+	DatabaseURL string `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect directly to this PostgreSQL primary, as the owner of the tables."`
 	Schema      string `env:"LIKEWISE_SCHEMA" default:"likewise" placeholder:"NAME" help:"Restore the tables of this SQL schema."`
 	Yes         bool   `help:"Confirm that the backup replaces existing tables."`
+	cli.DataFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -35,6 +36,9 @@ Example:
 
 // Validate checks the URL and the schema's name.
 func (c *Restore) Validate() error {
+	if c.DatabaseURL == "" && c.Data == "" {
+		return errors.New("give --database-url or --data")
+	}
 	return cli.DatabaseFlags{DatabaseURL: c.DatabaseURL, Schema: c.Schema}.Validate()
 }
 

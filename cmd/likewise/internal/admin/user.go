@@ -105,6 +105,12 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 
+	for _, receipt := range receipts {
+		if err := c.Data.KeepReceipt(receipt); err != nil {
+			return err
+		}
+	}
+
 	return c.await(ctx, std, store, receipts)
 }
 
@@ -158,6 +164,10 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 
 // await waits until the nodes have carried out the erasures, and prints the result.
 func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
+	if _, running := cli.Running(c.Data); c.Data != "" && !running { // the node cannot start while this command locks the folder
+		return errors.New("the request is stored, but the node is stopped: start the node, which then carries the request out")
+	}
+
 	fmt.Fprintln(std.Err,
 		`the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
 	bar := cli.NewProgress(std, "erasing", int64(len(receipts)))

@@ -32,12 +32,13 @@ type Verify struct {
 	CA    string   `name:"ca" env:"LIKEWISE_CA" placeholder:"FILE" help:"Trust these PEM certificates for https:// nodes, instead of the machine's."`
 	Token string   `env:"LIKEWISE_TOKEN" placeholder:"JWT" help:"Send this bearer token to nodes that have private counts or hide dislikes."`
 	JSON  bool     `name:"json" help:"Print JSON."`
+	cli.SigningFlags
 }
 
 // Help implements kong.HelpProvider.
 func (*Verify) Help() string {
 	return `Recount the reactions in the database, and compare the stored counts with the recount. The command needs only
-the database. With --addr, it also checks the counts that these nodes show. On the demo's database, it checks the demo's
+the database. With --addr or --data, it also checks the counts that these nodes show. On the demo's database, it checks the demo's
 nodes. Exit status 1 means that a count differs; "likewise reconcile" repairs it.
 
 Example:
@@ -49,7 +50,7 @@ func (c *Verify) Validate() error {
 	if c.All == (len(c.Videos) > 0) {
 		return errors.New("give either ids of videos or --all")
 	}
-	if len(c.Addr) > 0 && c.DatabaseURL == "" { // the demo's database would not be the database of these nodes
+	if len(c.Addr) > 0 && c.DatabaseURL == "" && c.Data == "" { // the demo's database would not be the database of these nodes
 		return cli.FlagErrorf("addr", "needs --database-url (or LIKEWISE_DATABASE_URL), to recount the reactions")
 	}
 	if c.CA != "" && !slices.ContainsFunc(c.Addr, func(addr string) bool { return strings.HasPrefix(addr, "https://") }) {
@@ -64,7 +65,7 @@ func (c *Verify) Run(ctx context.Context, std cli.Streams) error {
 	addrs, scopes := c.selectNodes()
 	verifier := verify.Verifier{Nodes: verify.Nodes{}}
 	for name, addr := range addrs {
-		node, err := cli.NodeFlags{Addr: addr, CA: c.CA, Token: c.Token}.Connect(cli.PublicPort, "", scopes...)
+		node, err := cli.NodeFlags{Addr: addr, CA: c.CA, Token: c.Token, SigningFlags: c.SigningFlags}.Connect(cli.PublicPort, "", scopes...)
 		if err != nil {
 			return err
 		}
@@ -94,24 +95,29 @@ func (c *Verify) Run(ctx context.Context, std cli.Streams) error {
 	return cmp.Or(c.print(std.Out, nodes, report), explain(ctx, err), verdict(report))
 }
 
-// selectNodes returns the addresses of the nodes to ask, by name. For the demo, whose counts may be private, it
+// selectNodes returns the addresses of the nodes to ask, by name. For the demo and --data, whose counts may be private, it
 // also returns the scopes of the token to sign.
 func (c *Verify) selectNodes() (addrs map[string]string, scopes []string) {
 	addrs = map[string]string{}
-	if c.DatabaseURL != "" {
+	if len(c.Addr) > 0 || (c.DatabaseURL != "" && c.Data == "") {
 		for _, addr := range c.Addr {
 			addrs[addr] = addr
 		}
 		return addrs, nil
 	}
 
-	demo, _ := cli.RunningDemo() // without a demo, opening the database fails
-	for _, region := range demo.Regions {
+	state, _ := cli.Running(c.Data) // empty if no node is running
+	for _, region := range state.Regions {
 		for i, addr := range region.Addrs {
 			addrs[fmt.Sprintf("%s-%d", region.Name, i+1)] = addr
 		}
 	}
 
+	if c.Data == "" {
+		c.SigningFlags = cli.SigningFlags{} // the demo accepts only the development secret
+	} else if c.JWTSecret == "" {
+		return addrs, nil // the node has only a key set
+	}
 	return addrs, []string{auth.ScopeService}
 }
 

@@ -52,7 +52,7 @@ func Run(ctx context.Context, grammar any, args []string, std Streams, options .
 		return report(std, failed.Context, WithStatus(StatusUsage, err))
 	}
 
-	return report(std, parsed, parsed.Run())
+	return report(std, parsed, runWithData(ctx, parsed))
 }
 
 // NewParser returns the parser that [Run] uses.

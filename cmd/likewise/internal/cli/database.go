@@ -20,6 +20,7 @@ import (
 
 // DatabaseFlags name the database of a command that connects to it directly.
 type DatabaseFlags struct {
+	DataFlag
 	DatabaseURL string `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. Without it, use the running demo's."`
 	Schema      string `env:"LIKEWISE_SCHEMA" default:"likewise" placeholder:"NAME" help:"Use the tables in this SQL schema."`
 }
@@ -34,9 +35,9 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 	cfg.URL = f.DatabaseURL
 	cfg.Schema = sqldb.SchemaName(f.Schema)
 	if cfg.URL == "" {
-		demo, ok := RunningDemo()
+		demo, ok := Running(f.Data)
 		if !ok {
-			return nil, Usagef("--database-url (or LIKEWISE_DATABASE_URL) is missing, and no demo is running")
+			return nil, Usagef("--database-url (or LIKEWISE_DATABASE_URL) is missing, and no demo is running: give the URL, or --data")
 		}
 		cfg.URL = demo.DatabaseURL
 	}

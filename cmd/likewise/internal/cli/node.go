@@ -34,6 +34,7 @@ type NodeFlags struct {
 	Region string `placeholder:"REGION" help:"Call this region of the running demo, instead of its first."`
 	CA     string `name:"ca" env:"LIKEWISE_CA" placeholder:"FILE" help:"Trust these PEM certificates for an https:// node, instead of the machine's."`
 	Token  string `env:"LIKEWISE_TOKEN" placeholder:"JWT" help:"Send this bearer token, instead of signing one."`
+	DataFlag
 	SigningFlags
 }
 
@@ -87,7 +88,7 @@ type Node struct {
 func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, error) {
 	base, isDemo, err := f.resolve(port)
 	if err != nil {
-		return nil, WithStatus(StatusUsage, err)
+		return nil, err
 	}
 	if isDemo {
 		f.SigningFlags = SigningFlags{} // the demo accepts only the development secret
@@ -118,32 +119,36 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	return node, nil
 }
 
-// resolve returns the node's base URL: from --addr, or else of the running demo, or else on 127.0.0.1.
+// resolve returns the node's base URL: from --addr, or else from --data or the running demo, or else on 127.0.0.1.
 func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 	if f.Addr != "" {
 		base, err := BaseURL(f.Addr)
 		if host, ok := strings.CutSuffix(base, ":"+string(PublicPort)); ok {
 			base = host + ":" + string(port)
 		}
-		return base, false, err
+		return base, false, WithStatus(StatusUsage, err)
 	}
 
-	demo, running := RunningDemo()
+	state, running := Running(f.Data)
+	if !running && f.Data != "" {
+		return "", false, FlagErrorf("data", `no node is running on %s: start it with "likewise serve"`, f.Data)
+	}
 	if !running && f.Region == "" {
 		return "http://127.0.0.1:" + string(port), false, nil
 	}
 
-	for _, region := range demo.Regions {
+	for _, region := range state.Regions {
 		addrs := region.Addrs
 		if port == OpsPort {
 			addrs = region.OpsAddrs
 		}
 		if (f.Region == "" || f.Region == region.Name) && len(addrs) > 0 {
-			return "http://" + addrs[0], true, nil
+			base, err := BaseURL(addrs[0])
+			return base, f.Data == "", err
 		}
 	}
 
-	return "", false, FlagErrorf("region", "no demo with a region %q is running", f.Region)
+	return "", false, Usagef("--region: no demo with a region %q is running", f.Region)
 }
 
 // Do implements [connect.HTTPClient].

@@ -17,6 +17,7 @@ type Token struct {
 	TTL       time.Duration `default:"24h" placeholder:"DURATION" help:"Let the token expire after this time."`
 	DevSecret bool          `help:"Sign for nodes that run with --dev-secret. Not needed while a demo runs."`
 	JSON      bool          `name:"json" help:"Print JSON."`
+	cli.DataFlag
 	cli.SigningFlags
 }
 
@@ -31,6 +32,8 @@ Example:
 // Validate checks the flags. kong calls it.
 func (c *Token) Validate() error {
 	switch {
+	case c.DevSecret && c.Data != "":
+		return cli.FlagErrorf("data", "cannot be used with --dev-secret")
 	case c.DevSecret && c.JWTSecret != "":
 		return errors.New("--dev-secret and --jwt-secret (or LIKEWISE_JWT_SECRET) exclude each other")
 	case c.TTL < time.Second:
@@ -49,7 +52,9 @@ func (c *Token) Validate() error {
 // Run prints a new token. It does not fall back to the development secret silently, because the token's user would
 // notice a forgotten secret only when a node refuses the token.
 func (c *Token) Run(std cli.Streams) error {
-	if _, demo := cli.RunningDemo(); c.JWTSecret == "" && !c.DevSecret && !demo {
+	_, running := cli.Running(c.Data)
+	isDemo := running && c.Data == ""
+	if c.JWTSecret == "" && !c.DevSecret && !isDemo {
 		return cli.Usagef("the secret is missing: set LIKEWISE_JWT_SECRET, start a demo, or give --dev-secret")
 	}
 

@@ -48,9 +48,9 @@ func (e *environment) writeIndexPage() (string, error) {
 
 // writeState writes the file through which the other commands find the demo, unless another demo is running.
 func (e *environment) writeState(context.Context) error {
-	state := cli.DemoState{PID: os.Getpid(), DatabaseURL: e.databaseURL}
+	state := cli.Deployment{PID: os.Getpid(), DatabaseURL: e.databaseURL}
 	for _, region := range e.addrsByRegion() {
-		state.Regions = append(state.Regions, cli.DemoRegion{Name: region.Name, Addrs: region.Addrs, OpsAddrs: region.OpsAddrs})
+		state.Regions = append(state.Regions, cli.RegionAddrs{Name: region.Name, Addrs: region.Addrs, OpsAddrs: region.OpsAddrs})
 	}
 
 	remove, err := state.Publish()

@@ -28,6 +28,7 @@ func (c *Serve) configure() error {
 	}
 
 	err := cmp.Or(
+		c.configureData(),
 		c.checkName(),
 		c.checkURLs(),
 		c.checkListeners(),
@@ -117,7 +118,7 @@ func (c *Serve) checkName() error {
 
 func (c *Serve) checkURLs() error {
 	if c.Store.URL == "" {
-		return cli.FlagErrorf("database-url", "is empty: want postgres://user:password@host:port/name")
+		return cli.FlagErrorf("database-url", "is empty: want postgres://user:password@host:port/name, or --data for a single node")
 	}
 
 	return cmp.Or(

@@ -17,6 +17,9 @@ import (
 type Serve struct {
 	cli.ConfigFlag
 
+	Data         cli.DataDir `placeholder:"DIR" help:"Keep the node's state in this folder. Without --database-url, run PostgreSQL there."`
+	ownsDatabase bool        // the node runs the PostgreSQL in Data
+
 	// With the usual tag embed:"", kong would call each struct's Validate before configure has completed the struct.
 	Store     sqlstore.Config         `kong:"embed"`
 	Server    regions.Config          `kong:"embed"`

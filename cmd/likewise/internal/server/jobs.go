@@ -41,7 +41,7 @@ func (n *node) newJobs() []func(context.Context) {
 }
 
 func (n *node) eraser() erasure.Eraser {
-	eraser := erasure.Eraser{Store: n.store}
+	eraser := erasure.Eraser{Store: n.store, Keep: n.cfg.Data.KeepReceipt}
 	if cfg := n.cfg.Retention; cfg.Rate > 0 {
 		eraser.Retention = max(cfg.Changes, cfg.Tombstones, cfg.Idempotency)
 	}

@@ -22,6 +22,7 @@ import (
 // --schema has no default value, here and in serve. Without the flag, a migration fails if another schema already has the tables.
 type Migrate struct {
 	cli.ConfigFlag
+	cli.DataFlag
 	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
 	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of likewise."`
 	Regions     []string `required:"" placeholder:"NAME" help:"Name the regions, the primary's region first. On PostgreSQL, that region serves all 256 slots of a new database. On CockroachDB, the regions share the slots."`

@@ -73,7 +73,7 @@ func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func())
 	defer n.close()
 
 	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
-	for _, step := range []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openRoutes, n.openServer} {
+	for _, step := range []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openRoutes, n.openServer, n.publish} {
 		if err := step(ctx); err != nil {
 			return err
 		}

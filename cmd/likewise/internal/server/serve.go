@@ -30,10 +30,10 @@ const (
 
 // Help implements kong.HelpProvider.
 func (*Serve) Help() string {
-	return `A single node needs only a database and a secret, and creates its tables itself. Pass secrets in environment variables.
+	return `A single node needs only --data, or a database and a secret. Pass secrets in environment variables.
 
 Example:
-  likewise serve --database-url postgres://localhost/likewise --dev-secret`
+  likewise serve --data /var/lib/likewise`
 }
 
 // Run serves until ctx ends.
@@ -41,6 +41,15 @@ func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) 
 	if err := checkRanges(parsed.Flags()); err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
+
+	if c.Data != "" {
+		lock, err := c.Data.Lock()
+		if err != nil {
+			return cli.WrapFlag("data", err)
+		}
+		defer lock.Close()
+	}
+
 	if err := c.configure(); err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
@@ -52,7 +61,8 @@ func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) 
 		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
 	}
 
-	if err := runNode(ctx, c, log, buffer.flush); err != nil {
+	err := c.withDatabase(ctx, log, func() error { return runNode(ctx, c, log, buffer.flush) })
+	if err != nil {
 		return c.explain(err)
 	}
 

@@ -25,6 +25,7 @@ type Status struct {
 	Region string `placeholder:"REGION" help:"Ask this region of the running demo, instead of its first."`
 	CA     string `name:"ca" env:"LIKEWISE_CA" placeholder:"FILE" help:"Trust these PEM certificates for an https:// node, instead of the machine's."`
 	JSON   bool   `name:"json" help:"Print JSON."`
+	cli.DataFlag
 }
 
 // Help implements kong.HelpProvider.
@@ -37,7 +38,7 @@ Example:
 }
 
 func (c *Status) nodeFlags() cli.NodeFlags {
-	return cli.NodeFlags{Addr: c.Addr, Region: c.Region, CA: c.CA}
+	return cli.NodeFlags{Addr: c.Addr, Region: c.Region, CA: c.CA, DataFlag: c.DataFlag}
 }
 
 // Validate checks that the flags fit together.
