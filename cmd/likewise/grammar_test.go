@@ -48,7 +48,7 @@ func TestHelpExplainsEveryFlagAndHasAnExample(t *testing.T) {
 					require.Contains(t, help, "(default "+flag.Default, flag.Name)
 				}
 				for _, variable := range flag.Envs {
-					require.Contains(t, help, "$"+variable+")")
+					require.Regexp(t, `\$`+variable+`(\[_FILE])?\)`, help)
 				}
 			}
 			_, example, _ := strings.Cut(command.Detail, "Example")
@@ -71,7 +71,7 @@ func TestVariablesOfOtherCommandsThanServeAndMigrate(t *testing.T) {
 				require.Equal(t, []string{variable}, flag.Envs)
 			} else if len(flag.Envs) > 0 {
 				require.Equal(t, []string{variable}, flag.Envs)
-				require.Regexp(t, `^(addr|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|tls-cert)$`, flag.Name, command.Path())
+				require.Regexp(t, `^(addr|to|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|tls-cert)$`, flag.Name, command.Path())
 			}
 		}
 	}

@@ -74,9 +74,8 @@ func TestChangesFollowsUntilBrokenPipeOrInterrupt(t *testing.T) {
 }
 
 func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
-	t.Parallel()
-	tokenFile := filepath.Join(t.TempDir(), "token")
-	require.NoError(t, os.WriteFile(tokenFile, []byte("old\n"), 0o600))
+	tokenFile := newFixtures(t).write(t, "token", "old\n")
+	t.Setenv("LIKEWISE_TOKEN_FILE", tokenFile)
 	node := httptest.NewServer(connect.NewUnaryHandler(likewisev1connect.ChangeServiceListChangesProcedure,
 		func(_ context.Context, req *connect.Request[likewisev1.ListChangesRequest]) (*connect.Response[likewisev1.ListChangesResponse], error) {
 			if req.Msg.GetCursor() != "" {
@@ -85,7 +84,7 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 			return connect.NewResponse(&likewisev1.ListChangesResponse{Cursor: "second", More: true}), os.WriteFile(tokenFile, []byte("renewed\n"), 0o600)
 		}))
 	defer node.Close()
-	status, _, stderr := invoke(t, "changes", "--addr", node.URL, "--token-file", tokenFile, "--token", "unused")
+	status, _, stderr := invoke(t, "changes", "--addr", node.URL)
 	require.Equal(t, statusFailed, status)
 	require.Equal(t, "likewise: unavailable: Bearer renewed\n", stderr)
 }

@@ -1,11 +1,12 @@
 // Package cli holds what the commands of likewise share: parsing, help, exit statuses, output, and the flags that
 // name a node or a database.
 //
-// A command is a kong struct. This package adds three conventions to kong's tags:
+// A command is a kong struct. This package adds four conventions to kong's tags:
 //
 //   - --help shows the flags without a group. --help-all also shows the flags with a group.
 //   - A command that embeds [ConfigFlag] reads each flag from a LIKEWISE_ variable and from a YAML file, unless the
 //     flag has the tag lineonly. Other commands read only the variables in their env tags.
+//   - A flag that may hold a secret also reads the file that its variable with the suffix _FILE names: see secretFlags.
 //   - The values of an enum match in upper and lower case.
 package cli
 
@@ -65,6 +66,7 @@ func NewParser(grammar any, options ...kong.Option) (*kong.Kong, error) {
 		kong.PostBuild(bindVariables),
 		kong.PostBuild(ignoreCaseOfEnums),
 		kong.PostBuild(acceptNegativeValues),
+		kong.Resolvers(kong.ResolverFunc(resolveSecret)),
 		kong.WithBeforeResolve(loadSettings),
 	)...)
 }

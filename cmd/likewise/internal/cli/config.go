@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -40,6 +41,10 @@ func configurableFlags(app *kong.Application) (flags []*kong.Flag) {
 // loadSettings checks the environment of serve, and adds the file of --config as a source of flags.
 // kong calls it for each element of the command line.
 func loadSettings(parsed *kong.Context, element *kong.Path) error {
+	if element.Flag != nil { // the command line wins over a secret's file, also in RereadSecret
+		return os.Unsetenv(fileVariable(element.Flag.Name))
+	}
+
 	flag := configFlag(element.Flags)
 	if flag == nil {
 		return nil

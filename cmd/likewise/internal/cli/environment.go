@@ -14,16 +14,25 @@ import (
 
 const variablePrefix = "LIKEWISE_"
 
+// variableOf returns the name of a flag's variable.
+func variableOf(flag string) string {
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
 // bindVariables gives a variable to each flag of the commands that embed [ConfigFlag].
 func bindVariables(parser *kong.Kong) error {
 	for _, flag := range configurableFlags(parser.Model) {
-		flag.Tag.Envs = []string{variablePrefix + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))}
+		flag.Tag.Envs = []string{variableOf(flag.Name)}
 	}
 	return nil
 }
 
 // setVariable returns the name of the flag's variable if that variable is set, and otherwise "".
 func setVariable(flag *kong.Flag) string {
+	if name := fileVariable(flag.Name); os.Getenv(name) != "" {
+		return name
+	}
+
 	for _, name := range flag.Envs {
 		if _, set := os.LookupEnv(name); set {
 			return name
@@ -35,7 +44,8 @@ func setVariable(flag *kong.Flag) string {
 // variableNote names the variable from which the flag of a [FlagError] got its value, if it did.
 func variableNote(parsed *kong.Context, err error) string {
 	wrong, ok := errors.AsType[*FlagError](err)
-	if !ok || slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == wrong.Flag }) {
+	isOnCommandLine := func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == wrong.Flag && !p.Resolved }
+	if !ok || slices.ContainsFunc(parsed.Path, isOnCommandLine) {
 		return ""
 	}
 
@@ -54,6 +64,9 @@ func knownVariables(app *kong.Application) []string {
 	for _, command := range app.Leaves(false) {
 		for _, flag := range slices.Concat(command.AllFlags(false)...) {
 			known = append(known, flag.Envs...)
+			if name := fileVariable(flag.Name); name != "" {
+				known = append(known, name)
+			}
 		}
 	}
 

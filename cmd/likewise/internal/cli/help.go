@@ -43,6 +43,9 @@ func describeValue(value *kong.Value) string {
 		notes = append(notes, "default "+value.Default)
 	}
 	for _, name := range value.Tag.Envs {
+		if secretFlags.MatchString(value.Name) {
+			name += "[_FILE]"
+		}
 		notes = append(notes, "$"+name)
 	}
 

@@ -75,9 +75,8 @@ func BaseURL(addr string) (string, error) {
 type Node struct {
 	// URL is the base URL for a generated client.
 	URL string
-	// Token returns the token for one request, or "" for no token.
-	Token func() (string, error)
 
+	token  func() (string, error) // returns the token for one request, or "" for no token
 	client *http.Client
 	port   Port
 	signs  bool // the command signs its own tokens
@@ -100,11 +99,11 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	}
 
 	node := &Node{URL: base, port: port, signs: f.Token == "" && (user != "" || len(scopes) > 0)}
-	node.Token = func() (string, error) {
+	node.token = func() (string, error) {
 		if node.signs {
 			return f.Mint(user, time.Hour, scopes...)
 		}
-		return f.Token, nil
+		return RereadSecret("token", f.Token) // another program may renew the token
 	}
 	node.client = &http.Client{Timeout: CallTimeout, Transport: &http.Transport{
 		DialTLSContext:    dial,
@@ -112,7 +111,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 		HTTP2:             &http.HTTP2Config{SendPingTimeout: CallTimeout}, // otherwise retries would reuse a dead connection
 	}}
 
-	if _, err := node.Token(); err != nil {
+	if _, err := node.token(); err != nil {
 		return nil, err
 	}
 
@@ -153,7 +152,7 @@ func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 
 // Do implements [connect.HTTPClient].
 func (n *Node) Do(req *http.Request) (*http.Response, error) {
-	token, err := n.Token()
+	token, err := n.token()
 	if err != nil {
 		return nil, err
 	}

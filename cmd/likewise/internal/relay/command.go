@@ -19,7 +19,7 @@ import (
 
 // Command is the command "relay".
 type Command struct {
-	To            string `required:"" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
+	To            string `required:"" env:"LIKEWISE_TO" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
 	CursorFile    string `required:"" placeholder:"FILE" help:"Keep the position in this file. Give each relay its own file, in a writable directory that survives restarts."`
 	From          string `default:"now" placeholder:"START" help:"If the cursor file does not exist yet, start at now, oldest, an age such as 1h, an RFC 3339 time, or an export's cursor."`
 	WebhookSecret string `env:"LIKEWISE_WEBHOOK_SECRET" placeholder:"SECRET" help:"Sign webhooks with this secret: whsec_ and at least 24 bytes in base64. Prefer the variable."`

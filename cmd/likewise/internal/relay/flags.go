@@ -2,7 +2,6 @@ package relay
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -19,9 +18,8 @@ import (
 
 // StreamFlags say which changes a command reads, and from which node. The commands changes and relay share them.
 type StreamFlags struct {
-	Cause     []string `enum:"user,import,erasure,cleanup,admin" placeholder:"CAUSE" help:"Keep only the changes with these causes: ${enum}."`
-	Slots     string   `default:"0-255" placeholder:"RANGE" help:"Read only these slots, so that several readers can share the work."`
-	TokenFile string   `placeholder:"FILE" help:"Read a token with the scope likewise:changes from this file before each call. It replaces --token."`
+	Cause []string `enum:"user,import,erasure,cleanup,admin" placeholder:"CAUSE" help:"Keep only the changes with these causes: ${enum}."`
+	Slots string   `default:"0-255" placeholder:"RANGE" help:"Read only these slots, so that several readers can share the work."`
 	cli.NodeFlags
 }
 
@@ -32,7 +30,7 @@ func (f StreamFlags) NewReader(from string, log *zap.Logger) (*Reader, *cli.Node
 		return nil, nil, err
 	}
 
-	node, err := f.connect()
+	node, err := f.Connect(cli.OpsPort, "", auth.ScopeChanges)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,30 +41,6 @@ func (f StreamFlags) NewReader(from string, log *zap.Logger) (*Reader, *cli.Node
 	}
 
 	return reader, node, nil
-}
-
-// connect makes the node read --token-file for each call, so that another program can renew the token.
-func (f StreamFlags) connect() (*cli.Node, error) {
-	if f.TokenFile == "" {
-		return f.Connect(cli.OpsPort, "", auth.ScopeChanges)
-	}
-
-	if _, err := f.readToken(); err != nil {
-		return nil, cli.WithStatus(cli.StatusUsage, err)
-	}
-
-	node, err := f.Connect(cli.OpsPort, "")
-	if err != nil {
-		return nil, err
-	}
-
-	node.Token = f.readToken
-	return node, nil
-}
-
-func (f StreamFlags) readToken() (string, error) {
-	token, err := os.ReadFile(f.TokenFile)
-	return strings.TrimSpace(string(token)), cli.WrapFlag("token-file", err)
 }
 
 // parseStart returns the position that the flags --from and --slots name.
