@@ -102,6 +102,6 @@ func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 	output, err = shell("cd " + t.TempDir() + "; PATH=" + os.Getenv("LIKEWISE_POSTGRES_18_BIN") + `:$PATH
 		pg_dump --format=custom "$LIKEWISE_DATABASE_URL" >backup.dump
 		likewise restore backup.dump --yes
-		likewise migrate --regions local`)
+		likewise migrate`)
 	require.NoError(t, err, output)
 }

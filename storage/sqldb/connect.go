@@ -315,7 +315,7 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 }
 
 // ErrNoSchema means that Likewise's schema is missing or incomplete.
-var ErrNoSchema = errors.New("the database holds no Likewise schema: run 'likewise migrate --regions …'")
+var ErrNoSchema = errors.New("the database holds no Likewise schema: run 'likewise migrate'")
 
 // AsConnectError wraps err in a ConnectError if err has a known ConnectReason.
 func (db *DB) AsConnectError(ctx context.Context, err error) error {

@@ -25,7 +25,7 @@ type Migrate struct {
 	cli.DataFlag
 	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
 	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of likewise."`
-	Regions     []string `required:"" placeholder:"NAME" help:"Name the regions, the primary's region first. On PostgreSQL, that region serves all 256 slots of a new database. On CockroachDB, the regions share the slots."`
+	Regions     []string `placeholder:"NAME" help:"Name the regions, the primary's region first. On PostgreSQL, that region serves all 256 slots of a new database. On CockroachDB, the regions share the slots. Default: the database's regions, or \"local\"."`
 	Spread      bool     `help:"Divide a new database's slots among all regions on PostgreSQL too. Writes far from the primary are then slower."`
 	Survive     string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region. With region, each commit waits for a second region. Default: region with three regions or more."`
 	Counting    string   `enum:",sync,async" default:"" placeholder:"MODE" help:"Update a new database's counts in each write (sync, the default) or in the background (async)."`
@@ -41,52 +41,58 @@ func (*Migrate) Help() string {
 change the regions of an existing database, use "likewise topology".
 
 Example:
-  likewise migrate --database-url postgres://localhost/likewise --regions eu,us,ap`
+  likewise migrate --database-url postgres://localhost/likewise`
 }
 
-// spec validates the flags, and returns the schema that they describe.
-func (c *Migrate) spec() (schema.Spec, error) {
-	homes, err := cli.ContiguousRegions(c.Regions)
-	spec := schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive), Roles: c.Roles}
-
+func (c *Migrate) checkFlags() error {
 	switch {
 	case !c.Print && c.DatabaseURL == "":
-		return spec, errors.New("--database-url (or LIKEWISE_DATABASE_URL) is missing")
+		return errors.New("--database-url (or LIKEWISE_DATABASE_URL) is missing")
 	case c.Print && c.DB == "":
-		return spec, cli.FlagErrorf("db", "is required with --print: want postgres or cockroach")
+		return cli.FlagErrorf("db", "is required with --print: want postgres or cockroach")
 	case c.Print && c.Counting != "":
-		return spec, cli.FlagErrorf("counting", `cannot be printed: run "likewise topology counting" after the printed statements`)
+		return cli.FlagErrorf("counting", `cannot be printed: run "likewise topology counting" after the printed statements`)
 	default:
-		return spec, cmp.Or(err, cli.CheckDatabaseURL("database-url", c.DatabaseURL), cli.WrapFlag("schema", spec.Name.Validate()),
-			cli.CheckSurvive(c.Survive, c.DB, len(c.Regions)))
+		return cli.DatabaseFlags{DatabaseURL: c.DatabaseURL, Schema: c.Schema}.Validate()
 	}
 }
 
 // Run migrates the database, or prints the statements.
 func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
-	spec, err := c.spec()
-	if err != nil {
+	if err := c.checkFlags(); err != nil {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
 
 	if c.Print {
-		return c.printStatements(std.Out, spec)
+		return c.printStatements(std.Out)
 	}
-	return c.explain(c.migrate(ctx, std, spec))
+	return c.explain(c.migrate(ctx, std))
 }
 
-// specFor adapts the homes of the slots to the kind of database.
-func (c *Migrate) specFor(dialect sqldb.Dialect, spec schema.Spec) schema.Spec {
+// spec returns the schema that the flags describe, for a kind of database. It also sets the default of --regions.
+func (c *Migrate) spec(dialect sqldb.Dialect, defaultRegions ...string) (schema.Spec, error) {
+	if len(c.Regions) == 0 {
+		c.Regions = defaultRegions
+	}
+
+	homes, err := cli.ContiguousRegions(c.Regions)
+	if err := cmp.Or(err, cli.CheckSurvive(c.Survive, string(dialect), len(c.Regions))); err != nil {
+		return schema.Spec{}, cli.WithStatus(cli.StatusUsage, err)
+	}
 	if !c.Spread {
-		spec.Homes = cli.DefaultHomes(spec.Homes, dialect)
+		homes = cli.DefaultHomes(homes, dialect)
 	}
-	return spec
+
+	return schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive), Roles: c.Roles}, nil
 }
 
-func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
+func (c *Migrate) printStatements(w io.Writer) error {
 	dialect := sqldb.Dialect(c.DB)
 	database := cli.DatabaseName(c.DatabaseURL)
-	spec = c.specFor(dialect, spec)
+	spec, err := c.spec(dialect, defaultRegion)
+	if err != nil {
+		return err
+	}
 
 	if c.JSON {
 		statements, err := spec.Statements(dialect, database)
@@ -105,8 +111,8 @@ func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
 	return err
 }
 
-func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec) error {
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: spec.Name})
+func (c *Migrate) migrate(ctx context.Context, std cli.Streams) error {
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema)})
 	if err != nil {
 		return err
 	}
@@ -116,13 +122,15 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	if c.DB != "" && c.DB != string(dialect) {
 		return usageErrorf("db", "the database is %s: correct --db or --database-url", dialect)
 	}
-	if err := cli.CheckSurvive(c.Survive, string(dialect), len(c.Regions)); err != nil {
-		return cli.WithStatus(cli.StatusUsage, err)
+
+	spec, err := c.spec(dialect, storedRegions(ctx, store)...)
+	if err != nil {
+		return err
 	}
 
 	isNew := errors.Is(store.Schema.CheckVersion(ctx), sqldb.ErrNoSchema)
 	bar := cli.NewProgress(std, "migrating", -1)
-	newRoles, err := migrateAndListNewRoles(ctx, store, c.specFor(dialect, spec))
+	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
 	bar.Clear()
 	if err != nil {
 		return err
@@ -134,7 +142,8 @@ func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec
 	}
 
 	serving := topology.Regions()
-	isUnnamed := func(region routing.Region) bool { return !slices.Contains(spec.Homes[:], string(region)) }
+	named, _ := cli.ParseRegions(c.Regions) // spec has checked the names
+	isUnnamed := func(region routing.Region) bool { return !slices.Contains(named, region) }
 	if slices.ContainsFunc(serving, isUnnamed) || dialect == sqldb.CockroachDB && len(serving) < len(c.Regions) {
 		return usageErrorf("regions", `this database serves the regions %s: name those, or change them with "likewise topology"`,
 			regionList(topology))
@@ -177,8 +186,10 @@ func (c *Migrate) printResult(w io.Writer, topology routing.Topology, newRoles [
 		return cli.PrintJSON(w, map[string]any{"epoch": topology.Epoch, "regions": topology.Regions(), "roles_created": notNull(newRoles)})
 	}
 
-	fmt.Fprintf(w, "schema is up to date; topology epoch %d: %s\n", topology.Epoch, regionList(topology))
-	if len(topology.Regions()) == 1 && len(c.Regions) > 1 {
+	fmt.Fprintln(w, "schema is up to date")
+	if len(topology.Regions()) > 1 {
+		fmt.Fprintf(w, "topology epoch %d: %s\n", topology.Epoch, regionList(topology))
+	} else if len(c.Regions) > 1 {
 		fmt.Fprintf(w, "%s serves all slots, so run the primary there; the other regions forward their writes\n", regionList(topology))
 	}
 

@@ -153,9 +153,15 @@ func storedRegion(ctx context.Context, cfg sqlstore.Config) (string, error) {
 	}
 	defer store.Close()
 
-	if topology, err := cli.ReadTopology(ctx, store); err == nil { // the node reads the topology again, and reports an error then
-		return string(topology.Regions()[0]), nil
+	return storedRegions(ctx, store)[0], nil
+}
+
+// storedRegions returns the regions that serve slots, or defaultRegion for a new database.
+func storedRegions(ctx context.Context, store *sqlstore.Store) []string {
+	topology, err := store.Schema.Topology(ctx)
+	if err != nil { // the caller reads the topology again, and reports an error then
+		return []string{defaultRegion}
 	}
 
-	return defaultRegion, nil
+	return topology.Regions.Regions()
 }
