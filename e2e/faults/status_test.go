@@ -60,7 +60,7 @@ func TestStatusNamesEachFault(t *testing.T) {
 		},
 	})
 	c.Command(t, "topology", "counting", "async", "--database-url", url)
-	awaitStatus(t, c, 0, `\AOK`, `^counting +async in 256 of 256 slots`)
+	awaitStatus(t, c, 0, `\AOK`, `^counting +async,`)
 
 	require.NoError(t, errors.Join(os.Remove(link), os.Symlink(other, link)))
 	c.Node("us-2").Kill()

@@ -107,6 +107,18 @@ func printReport(w io.Writer, r status.Report) error {
 	}
 
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(r.Regions) == 1 && len(r.Regions[0].Nodes) == 1 {
+		n := r.Regions[0].Nodes[0]
+		fmt.Fprintf(table, "\nnode\t%s, %s, version %s\n", n.Name, n.State, n.Version)
+	} else {
+		printCluster(table, r)
+	}
+
+	printDatabase(table, r.Database)
+	return table.Flush()
+}
+
+func printCluster(table io.Writer, r status.Report) {
 	fmt.Fprintln(table, "\nregion\tnode\tstate\tversion\tslots\tfollower lag\tretention lag")
 	for _, region := range r.Regions {
 		name := fmt.Sprintf("%s (%s)", region.Name, cli.Plural(region.Slots, "slot"))
@@ -120,9 +132,7 @@ func printReport(w io.Writer, r status.Report) error {
 		}
 	}
 
-	printDatabase(table, r.Database)
-	fmt.Fprintf(table, "reported by\t%s\n", r.Reporter)
-	return table.Flush()
+	fmt.Fprintf(table, "\nreported by\t%s\n", r.Reporter)
 }
 
 // lagCells returns the last two cells of a node's row.
@@ -144,13 +154,16 @@ func lagCells(h *status.Health) string {
 
 func printDatabase(w io.Writer, db status.Database) {
 	if db.Error != "" {
-		fmt.Fprintf(w, "\ndatabase\t%s, not readable\n", db.Kind)
+		fmt.Fprintf(w, "database\t%s, not readable\n", db.Kind)
 		return
 	}
 
 	counting := "sync"
 	if db.AsyncSlots > 0 {
-		counting = fmt.Sprintf("async in %d of %d slots, projection lag %s", db.AsyncSlots, storage.Slots, status.FormatSeconds(db.ProjectionLag))
+		counting = "async, projection lag " + status.FormatSeconds(db.ProjectionLag)
+		if db.AsyncSlots < storage.Slots {
+			counting = "partly " + counting
+		}
 	}
 
 	erasures := "none pending"
@@ -158,7 +171,7 @@ func printDatabase(w io.Writer, db status.Database) {
 		erasures = fmt.Sprintf("%d pending, the oldest for %s", db.PendingErasures, status.FormatSeconds(db.ErasureLag))
 	}
 
-	fmt.Fprintf(w, "\ndatabase\t%s, schema version %d\ncounting\t%s\nerasures\t%s\n", db.Kind, db.SchemaVersion, counting, erasures)
+	fmt.Fprintf(w, "database\t%s, schema version %d\ncounting\t%s\nerasures\t%s\n", db.Kind, db.SchemaVersion, counting, erasures)
 }
 
 // describeDatabase reads the lags from the tables and not from the jobs' metrics, because a stopped job updates no metric.
