@@ -21,7 +21,7 @@ func TestServeStartsInRegionWithoutSlots(t *testing.T) {
 	require.Contains(t, stdout, "Running nodes use epoch 2 within seconds")
 
 	n := startNode(t, f.clusterNode("eu-1", database, "--region", "new"))
-	require.NotContains(t, n.log.String(), "this region serves no slots")
+	require.Contains(t, n.log.String(), "this region serves no slots")
 	require.Equal(t, statusOK, n.stop())
 }
 

@@ -209,11 +209,11 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 	return err
 }
 
-// checkRegion refuses a region that was never part of CockroachDB's topology. A region that has lost all its slots keeps
-// its nodes, which forward writes. On PostgreSQL any region may join, because only the primary's region needs slots.
+// checkRegion warns of a region without slots, which may be a typo. It refuses a region that was never part of
+// CockroachDB's topology. On PostgreSQL any region may join, because the topology may name only the primary's region.
 func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error {
 	region := n.cfg.Server.Region
-	if n.store.DB.Dialect() == sqldb.PostgreSQL || slices.Contains(topology.Regions(), region) {
+	if slices.Contains(topology.Regions(), region) {
 		return nil
 	}
 
@@ -221,12 +221,13 @@ func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(known, string(region)) {
+	if n.store.DB.Dialect() == sqldb.CockroachDB && !slices.Contains(known, string(region)) {
 		return usageErrorf("region", "this database serves the regions %s, not %s: correct --region or --database-url",
 			regionList(topology), region)
 	}
 
-	n.log.Warn("this region serves no slots: the node forwards writes to other regions", zap.String("regions", regionList(topology)))
+	n.log.Warn("this region serves no slots, so the node forwards its writes: if that is not intended, correct --region",
+		zap.String("serving_regions", regionList(topology)))
 	return nil
 }
 
