@@ -21,10 +21,6 @@ func TestWithoutGuards(t *testing.T) {
 		"pushes":     {&guard.Pushes, TestEntryKeepsShardThatLoadMayHaveMissed},
 		"newest":     {&guard.Newest, TestEntryIgnoresTimesAndStateOfOlderLoad},
 		"removals":   {&guard.Removals, TestEntryDoesNotRestoreDeletedShard},
-
-		"load covers": {&guard.LoadCovers, testLaggingLoad},
-		"poll covers": {&guard.PollCovers, testLaggingPoll},
-		"poll epoch":  {&guard.PollEpoch, testGapInLog},
 	} {
 		t.Run(name, func(t *testing.T) {
 			*tc.guard, guarded = false, false

@@ -53,38 +53,40 @@ func TestPollsReplaceLoadsForAboutTenMinutes(t *testing.T) {
 
 // In each case, no poll pushes a like into the entry of "v".
 func TestPollDoesNotRaiseAsOfOfEntryThatMissedChange(t *testing.T) {
-	t.Run("lagging load", testLaggingLoad)
-	t.Run("lagging poll", testLaggingPoll)
-	t.Run("gap", testGapInLog)
-	t.Run("eviction", func(t *testing.T) {
-		testMissedLike(t, func(f fixture) {
+	for name, miss := range map[string]func(fixture){
+		"lagging load": func(f fixture) {
+			f.evictAndLag()
+			f.get(Freshness{})
+		},
+		"lagging poll": func(f fixture) {
+			f.evictAndLag()
+			advance(pollInterval)
+			f.get(Freshness{})
+		},
+		"gap": func(f fixture) {
+			f.db.setOtherChanges(maxPollChanges)
+			advance(pollInterval)
+		},
+		"eviction": func(f fixture) {
 			evicted := f.entry("v")
 			f.evictAndLag()
 			f.load(f.follower, evicted)
+		},
+	} {
+		runInFakeTime(t, name, 0, func(t *testing.T, f fixture) {
+			f.startPolls()
+			write := f.db.like("v")
+			miss(f)
+			f.db.change(func() { f.db.followerLag = 0 })
+
+			counts := f.get(Freshness{})
+			require.Zero(t, counts.Likes)
+			require.Less(t, counts.AsOf, write.CommittedAt)
+
+			advance(maxLifetime)
+			require.EqualValues(t, 1, f.get(Freshness{}).Likes)
 		})
-	})
-}
-
-func testLaggingLoad(t *testing.T) {
-	testMissedLike(t, func(f fixture) {
-		f.evictAndLag()
-		f.get(Freshness{})
-	})
-}
-
-func testLaggingPoll(t *testing.T) {
-	testMissedLike(t, func(f fixture) {
-		f.evictAndLag()
-		advance(pollInterval)
-		f.get(Freshness{})
-	})
-}
-
-func testGapInLog(t *testing.T) {
-	testMissedLike(t, func(f fixture) {
-		f.db.setOtherChanges(maxPollChanges)
-		advance(pollInterval)
-	})
+	}
 }
 
 // evictAndLag evicts "v" before the next poll. After that poll, a standby with more lag answers the queries.
@@ -92,24 +94,6 @@ func (f fixture) evictAndLag() {
 	f.entries.Invalidate("v")
 	advance(pollInterval)
 	f.db.change(func() { f.db.followerLag = time.Second })
-}
-
-func testMissedLike(t *testing.T, miss func(fixture)) {
-	inFakeTime(t, 0, func(t *testing.T, f fixture) {
-		f.startPolls()
-		write := f.db.like("v")
-		miss(f)
-		f.db.change(func() { f.db.followerLag = 0 })
-
-		counts := f.get(Freshness{})
-		require.Zero(t, counts.Likes)
-		requireGuard(t, counts.AsOf.Before(write.CommittedAt), "the as-of is before the missing like")
-
-		if guarded {
-			advance(maxLifetime)
-			require.EqualValues(t, 1, f.get(Freshness{}).Likes)
-		}
-	})
 }
 
 // R8, R43
