@@ -77,7 +77,7 @@ const maxReadAttempts = 3
 
 // RetryRead runs a read, and retries it if the connection broke or the server shut down. A
 // read changes nothing, so a retry is safe.
-func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, error)) (T, error) {
+func RetryRead[T any](ctx context.Context, pool *pgsession.Pool, read func() (T, error)) (T, error) {
 	return backoff.Retry(ctx, func() (T, error) {
 		got, err := read()
 		if err != nil && (ctx.Err() != nil || !isRetryableRead(err)) {
@@ -108,9 +108,8 @@ var (
 	errAcquireTimeout = errors.New("timed out waiting for a database connection")
 )
 
-// Acquire takes a connection from the pool, or opens a new one. The pool is sized so that callers never wait for
-// each other. A timeout therefore means that the database does not answer.
-func (db *DB) Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+// Acquire takes a connection from the pool, or opens a new one. It waits at most as long as a login may take.
+func (db *DB) Acquire(ctx context.Context, pool *pgsession.Pool) (*pgxpool.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), errAcquireTimeout)
 	defer cancel()
 

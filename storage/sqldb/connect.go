@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"go.uber.org/zap"
 
 	"likewise/storage/internal/pgsession"
 )
@@ -271,7 +272,7 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pg
 
 	unprepared := t.Config.Copy()
 	unprepared.DefaultQueryExecMode = pgx.QueryExecModeExec // a named statement would stay in a pooler's server session
-	conn, err := pgx.ConnectConfig(bounded, unprepared)
+	conn, err := logIn(bounded, pgsession.NewLimit(zap.NewNop()), unprepared)
 	if err != nil {
 		return nil, nil, t.Explain(ctx, err)
 	}

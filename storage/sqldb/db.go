@@ -21,13 +21,13 @@ import (
 type Config struct {
 	URL, FollowerURL string
 
-	Schema          SchemaName
-	ReadOnly        bool
-	MaxClockOffset  time.Duration
-	ReadConnections int
-	Timeouts        Timeouts
-	ReloadTLS       ReloadTLSFunc
-	// WriteConnections returns the size of the write pool, once the kind of database is known.
+	Schema         SchemaName
+	ReadOnly       bool
+	MaxClockOffset time.Duration
+	MaxConnections int
+	Timeouts       Timeouts
+	ReloadTLS      ReloadTLSFunc
+	// WriteConnections returns the default size of the write pool, once the kind of database is known.
 	WriteConnections func(*Traits) int
 	Registerer       prometheus.Registerer
 	Log              *zap.Logger
@@ -37,17 +37,18 @@ type Config struct {
 // DB holds one connection pool for each kind of work. It is safe for concurrent use.
 type DB struct {
 	SQL             *Catalog
-	Writes          *pgxpool.Pool
-	Reads           *pgxpool.Pool
-	Admin           *pgxpool.Pool
-	FollowerPool    *pgxpool.Pool             // follower reads; nil where there is no follower
-	Probes          *pgxpool.Pool             // one connection for trial follower reads, which may hang; CockroachDB only
-	HeartbeatPool   *pgxpool.Pool             // one connection, reserved for the heartbeat
+	Writes          *pgsession.Pool
+	Reads           *pgsession.Pool
+	Admin           *pgsession.Pool
+	FollowerPool    *pgsession.Pool           // follower reads; nil where there is no follower
+	Probes          *pgsession.Pool           // one connection for trial follower reads, which may hang; CockroachDB only
+	HeartbeatPool   *pgsession.Pool           // one connection, reserved for the heartbeat
 	Primary         *pgsession.PrimaryTracker // nil on CockroachDB
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
 	tlsSource       TLSSource                 // for Config.URL; nil if that URL names no TLS files
+	limit           *pgsession.Limit          // for Config.URL
 	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	polls           *failurelog.Log // see RecordPoll
@@ -63,8 +64,6 @@ type DB struct {
 }
 
 const (
-	// adminConnections is the number of connections for background jobs and for an operator's requests.
-	adminConnections = 5
 	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
 	// overload a recovering server.
 	maxConcurrentLogins = 4
@@ -78,13 +77,21 @@ const (
 
 // Open connects, and checks that the database accepts writes. The caller closes the DB.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
-	db := &DB{clock: &storage.Clock{}, Log: cfg.Log, Timeouts: cfg.Timeouts}
+	parsed, err := ParseURL(cfg.URL, cfg.Timeouts)
+	if err != nil {
+		return nil, err
+	}
+
+	db := &DB{clock: &storage.Clock{}, Target: Target{parsed.ConnConfig, cfg.Timeouts}, Log: cfg.Log, Timeouts: cfg.Timeouts}
 	db.polls = failurelog.New(cfg.Log, "the database rejects a background query", "background queries have stopped failing")
 
 	if err := db.openPools(ctx, cfg); err != nil {
 		db.Close()
 		return nil, err
 	}
+	db.Writes.Reserved = true
+	db.HeartbeatPool.Reserved = true
+
 	if err := db.checkWritable(ctx, cfg); err != nil {
 		db.Close()
 		return nil, err
@@ -97,12 +104,6 @@ func Open(ctx context.Context, cfg Config) (*DB, error) {
 
 // openPools detects the kind of database, and creates the connection pools for that kind.
 func (db *DB) openPools(ctx context.Context, cfg Config) error {
-	parsed, err := ParseURL(cfg.URL, cfg.Timeouts)
-	if err != nil {
-		return err
-	}
-	db.Target = Target{parsed.ConnConfig, cfg.Timeouts}
-
 	d, poolers, err := db.Target.detect(ctx, cfg)
 	if err != nil {
 		return err
@@ -120,22 +121,28 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 	}
 	db.Primary = db.newTracker()
 
+	sizes, err := d.poolSizes(cfg)
+	if err != nil {
+		return err
+	}
+	limits := map[string]*pgsession.Limit{cfg.URL: pgsession.NewLimit(cfg.Log), cfg.FollowerURL: pgsession.NewLimit(cfg.Log)}
+	db.limit = limits[cfg.URL]
+
 	logins := make(chan struct{}, maxConcurrentLogins)
 	followerLogins := make(chan struct{}, maxConcurrentLogins)
 	primaryHost := &lastPrimary{}
 
 	for _, p := range []struct {
-		pool **pgxpool.Pool
+		pool **pgsession.Pool
 		kind PoolKind
 		url  string
-		size int
 	}{
-		{pool: &db.Writes, kind: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
-		{pool: &db.Reads, kind: PoolRead, url: cfg.URL, size: cfg.ReadConnections},
-		{pool: &db.FollowerPool, kind: PoolFollower, url: d.followerURL(cfg), size: cfg.ReadConnections},
-		{pool: &db.Admin, kind: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
-		{pool: &db.HeartbeatPool, kind: poolHeartbeat, url: cfg.URL, size: 1},
-		{pool: &db.Probes, kind: poolProbe, url: d.probeURL(cfg), size: 1},
+		{pool: &db.Writes, kind: PoolWrite, url: cfg.URL},
+		{pool: &db.Reads, kind: PoolRead, url: cfg.URL},
+		{pool: &db.FollowerPool, kind: PoolFollower, url: d.followerURL(cfg)},
+		{pool: &db.Admin, kind: PoolAdmin, url: cfg.URL},
+		{pool: &db.HeartbeatPool, kind: poolHeartbeat, url: cfg.URL},
+		{pool: &db.Probes, kind: poolProbe, url: d.probeURL(cfg)},
 	} {
 		if p.url == "" {
 			continue
@@ -144,10 +151,11 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 		o := poolOptions{
 			settings:     d.Settings(p.kind, cfg.Timeouts),
 			timeouts:     cfg.Timeouts,
-			size:         p.size,
+			size:         sizes[p.kind],
 			shuffleHosts: d.gateways,
 			writes:       p.kind == PoolWrite || p.kind == PoolAdmin,
 			pooler:       poolers[p.url],
+			limit:        limits[p.url],
 			tlsSource:    sources[p.url],
 			tracer:       cfg.Tracer,
 		}
@@ -200,7 +208,8 @@ func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 	}
 }
 
-// Connect opens a connection outside the pools, with the given session settings.
+// Connect opens a connection outside the pools, with the given session settings. A node may call Connect only before
+// it serves. The heartbeat's connection is not open then, so the node stays within Config.MaxConnections.
 func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
 	cfg := db.Target.Config.Copy()
 	refreshTLS(cfg, db.tlsSource)
@@ -211,11 +220,19 @@ func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Con
 		installDialer(cfg, poolOptions{pooler: db.pooler, timeouts: db.Timeouts}, func(string) {}) // sends no cancel requests
 	}
 
-	conn, err := pgx.ConnectConfig(ctx, cfg)
+	bounded, cancel := context.WithTimeout(ctx, db.Timeouts.connectAndPing())
+	defer cancel()
+
+	conn, err := logIn(bounded, db.limit, cfg)
 	if err != nil {
 		return nil, db.Target.Explain(ctx, err)
 	}
 	return conn, nil
+}
+
+// logIn opens a connection. It waits until ctx ends if the server has no connection left.
+func logIn(ctx context.Context, limit *pgsession.Limit, cfg *pgx.ConnConfig) (*pgx.Conn, error) {
+	return pgsession.LogIn(ctx, limit, func(ctx context.Context) (*pgx.Conn, error) { return pgx.ConnectConfig(ctx, cfg) })
 }
 
 // BatchLimit returns the maximum number of writes per transaction on this database.
@@ -259,7 +276,7 @@ func (db *DB) Now(ctx context.Context) (time.Time, error) {
 
 // resetPools closes the connections to the primary, because they may lead to a former primary.
 func (db *DB) resetPools() {
-	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Admin, db.Reads, db.Writes} {
+	for _, pool := range []*pgsession.Pool{db.HeartbeatPool, db.Admin, db.Reads, db.Writes} {
 		if pool != nil {
 			pool.Reset()
 		}
@@ -268,7 +285,7 @@ func (db *DB) resetPools() {
 
 // Close closes all connections. It waits until connections in use are released.
 func (db *DB) Close() {
-	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.FollowerPool, db.Reads, db.Writes} {
+	for _, pool := range []*pgsession.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.FollowerPool, db.Reads, db.Writes} {
 		if pool != nil {
 			pool.Close()
 		}
@@ -293,6 +310,7 @@ func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
 type poolOptions struct {
 	settings map[string]string         // of each session
 	pooler   *pgsession.PoolerDetector // applies the session settings, with or without a connection pooler
+	limit    *pgsession.Limit
 	timeouts Timeouts
 	size     int
 	tracer   pgx.QueryTracer
@@ -333,13 +351,13 @@ func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	return nil
 }
 
-func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, error) {
+func openPool(ctx context.Context, url string, o poolOptions) (*pgsession.Pool, error) {
 	cfg, err := ParseURL(url, o.timeouts)
 	if err != nil {
 		return nil, err
 	}
 
-	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
+	cfg.MaxConns = int32(o.size) //nolint:gosec // the flags have upper bounds
 	cfg.ConnConfig.OnNotice = recordWarning
 	cfg.ConnConfig.Tracer = o.tracer
 	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
@@ -355,5 +373,5 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
-	return pool, nil
+	return o.limit.Add(pool), nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
 
 	"likewise/storage/guard"
@@ -43,7 +42,7 @@ func (db *DB) Identity() string {
 
 // readTableID records CockroachDB's id of the table counter_shards, and returns the database's time.
 // A new id means that the database was restored. Calls must not overlap.
-func (db *DB) readTableID(ctx context.Context, pool *pgxpool.Pool) (now time.Time, err error) {
+func (db *DB) readTableID(ctx context.Context, pool *pgsession.Pool) (now time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
 	defer cancel()
 

@@ -10,6 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
+
+	"likewise/storage/internal/pgsession"
 )
 
 func TestRetryReadRetriesOnlyTransientErrors(t *testing.T) {
@@ -35,7 +37,7 @@ func TestRetryReadRetriesOnlyTransientErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reads := 0
-			_, err := RetryRead(t.Context(), pool, func() (int, error) {
+			_, err := RetryRead(t.Context(), &pgsession.Pool{Pool: pool}, func() (int, error) {
 				reads++
 				return 0, c.err
 			})
@@ -48,7 +50,7 @@ func TestRetryReadRetriesOnlyTransientErrors(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithCancel(t.Context())
 		reads := 0
-		_, err := RetryRead(ctx, pool, func() (int, error) {
+		_, err := RetryRead(ctx, nil, func() (int, error) {
 			reads++
 			cancel()
 			return 0, errors.New("broken")

@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
+
+	"likewise/storage/internal/pgsession"
 )
 
 // CheckRights checks that the configured database users have every right needed for serving. It
@@ -31,7 +32,7 @@ func (db *DB) CheckRights(ctx context.Context) error {
 }
 
 // checkRights checks that the database user of pool has all rights of role.
-func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, role string) error {
+func (db *DB) checkRights(ctx context.Context, pool *pgsession.Pool, role string) error {
 	target := Target{pool.Config().ConnConfig, db.Timeouts}
 
 	bounded, cancel := context.WithTimeout(ctx, db.Timeouts.Read)

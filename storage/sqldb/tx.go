@@ -5,6 +5,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/internal/pgsession"
 )
 
 // Tx is a transaction of a background job on the primary. It runs the statements in
@@ -34,7 +36,7 @@ func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) err
 	return db.transact(ctx, db.Reads, db.SQL.Traits.Begin, do)
 }
 
-func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, begin string, do func(context.Context, *Tx) error) error {
+func (db *DB) transact(ctx context.Context, pool *pgsession.Pool, begin string, do func(context.Context, *Tx) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
 

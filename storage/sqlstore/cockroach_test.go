@@ -97,7 +97,7 @@ func (e *emulated) database() database { return database{e.url, e.direct} }
 func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
-	s := e.open(t, func(c *sqlstore.Config) { c.ReadConnections = 2 })
+	s := e.open(t, func(c *sqlstore.Config) { c.MaxConnections = 10 })
 	s.DB.LoadPlacement(t.Context())
 	stall := e.Inject(fakecockroach.Rule{On: "WHERE r.version IS NOT NULL", Do: fakecockroach.Stall()})
 	stalled := make(chan error, 1)

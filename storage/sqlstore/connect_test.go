@@ -19,8 +19,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"likewise/e2e/harness/pgproxy"
+	"likewise/storage"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -29,9 +32,9 @@ import (
 const password = "pa55-w0rd"
 
 // openError requires that opening a Store fails, and returns the ConnectError.
-func openError(t *testing.T, text string) *sqldb.ConnectError {
+func openError(t *testing.T, text string, options ...storagetest.Option) *sqldb.ConnectError {
 	t.Helper()
-	store, err := sqlstore.Open(t.Context(), storagetest.Config(text))
+	store, err := sqlstore.Open(t.Context(), storagetest.Config(text, options...))
 	if err == nil {
 		store.Close()
 	}
@@ -109,7 +112,8 @@ func TestOpenReportsConnectReason(t *testing.T) {
 	t.Run("no connection left", func(t *testing.T) {
 		t.Parallel()
 		user := createTestRole(t, migrated, "ALTER ROLE $ROLE CONNECTION LIMIT 0")
-		require.Equal(t, sqldb.ReasonTooManyConnections, openError(t, modifyURL(t, migrated, user, "")).Reason)
+		refused := openError(t, modifyURL(t, migrated, user, ""), func(c *sqlstore.Config) { c.Timeouts = sqldb.DefaultTimeouts() })
+		require.Equal(t, sqldb.ReasonTooManyConnections, refused.Reason)
 	})
 	t.Run("a read-only session, as on a standby", func(t *testing.T) {
 		t.Parallel()
@@ -173,7 +177,6 @@ func TestOpenMapsSQLStateToConnectReason(t *testing.T) {
 		"28000": sqldb.ReasonWrongPassword,
 		"3D000": sqldb.ReasonNoDatabase,
 		"42501": sqldb.ReasonNoRights,
-		"53300": sqldb.ReasonTooManyConnections,
 		"57P03": sqldb.ReasonStarting,
 		"25006": sqldb.ReasonReadOnly,
 		"XX000": sqldb.ReasonOther,
@@ -238,7 +241,33 @@ func selfSigned(t *testing.T) tls.Certificate {
 func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "a node opens more connections to CockroachDB")
-	require.Equal(t, 20, sqlstore.Connections(storagetest.Store(t)))
+	for limit, want := range map[int]int{0: 20, 4: 4, 30: 30} {
+		store := storagetest.Store(t, func(c *sqlstore.Config) { c.MaxConnections = limit })
+		require.Equal(t, want, sqlstore.Connections(store))
+	}
+}
+
+// R47: the write loses its connection at COMMIT, so the look-up must take a connection from the reads.
+func TestLookUpGetsAConnectionWhileReadsHaveAllOthers(t *testing.T) {
+	t.Parallel()
+	text := storagetest.URL(t)
+	user := createTestRole(t, text, "GRANT likewise TO $ROLE")
+	proxy, proxied := startProxy(t, modifyURL(t, text, user, ""))
+	store := storagetest.Open(t, proxied)
+
+	reads := make([]*pgxpool.Conn, 4)
+	for i := range reads {
+		conn, err := store.DB.Reads.Acquire(t.Context())
+		require.NoError(t, err)
+		reads[i] = conn
+	}
+	for _, conn := range reads {
+		conn.Release()
+	}
+
+	storagetest.Exec(t, storagetest.Conn(t, text), "ALTER ROLE "+user+" CONNECTION LIMIT 4")
+	proxy.Arm(pgproxy.DropCommitReplyAfter())
+	require.True(t, storagetest.Write(t, store, "cat", "ann", storage.Like).Changed)
 }
 
 func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {

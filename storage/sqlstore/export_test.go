@@ -3,15 +3,14 @@ package sqlstore
 import (
 	"context"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
 )
 
 // Connections returns the maximum number of connections that a Store opens.
 func Connections(s *Store) int {
 	sum := 0
-	for _, pool := range []*pgxpool.Pool{s.DB.Writes, s.DB.Reads, s.DB.FollowerPool, s.DB.Admin, s.DB.HeartbeatPool, s.DB.Probes} {
+	for _, pool := range []*pgsession.Pool{s.DB.Writes, s.DB.Reads, s.DB.FollowerPool, s.DB.Admin, s.DB.HeartbeatPool, s.DB.Probes} {
 		if pool != nil {
 			sum += int(pool.Config().MaxConns)
 		}

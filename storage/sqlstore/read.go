@@ -150,7 +150,13 @@ func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([
 
 // longRead runs a read-only transaction without a statement timeout. Use ctx to limit its duration.
 func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
-	err := pgx.BeginTxFunc(ctx, s.DB.Admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	conn, err := s.DB.Admin.Acquire(ctx)
+	if err != nil {
+		return sqldb.Unavailable(err)
+	}
+	defer conn.Release()
+
+	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, s.DB.SQL.Traits.Unbounded); err != nil {
 			return err
 		}

@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
 // show returns the value of a setting in a session of the pool.
-func show(t *testing.T, pool *pgxpool.Pool, setting string) (value string) {
+func show(t *testing.T, pool *pgsession.Pool, setting string) (value string) {
 	t.Helper()
 	require.NoError(t, pool.QueryRow(t.Context(), "SHOW "+setting).Scan(&value))
 	return value

@@ -23,7 +23,7 @@ type heldReads struct {
 func holdReads(t *testing.T) heldReads {
 	t.Helper()
 	h := heldReads{
-		Store: storagetest.Open(t, storagetest.URL(t), func(c *sqlstore.Config) { c.ReadConnections = 2 }),
+		Store: storagetest.Open(t, storagetest.URL(t), func(c *sqlstore.Config) { c.MaxConnections = 10 }),
 		ran:   make(chan []string, 10), release: make(chan struct{}, 10),
 	}
 	sqlstore.AfterSharedRead(h.Store, func(ctx context.Context, users []string) {

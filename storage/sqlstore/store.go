@@ -45,7 +45,7 @@ type Config struct {
 	// Committer configures group commit.
 	Committer groupcommit.Config `kong:"embed"`
 
-	ReadConnections int `default:"8" max:"10000" placeholder:"N" group:"Database:" help:"Open at most this many connections for reads."`
+	MaxConnections int `max:"10000" placeholder:"N" group:"Database:" help:"Open at most this many database connections. Default: 20 on PostgreSQL, 28 with a follower, 215 on CockroachDB; more with more --commit-workers."`
 
 	// Registerer registers the metrics. nil disables them.
 	Registerer prometheus.Registerer `kong:"-"`
@@ -121,17 +121,17 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 
 	db, err := sqldb.Open(ctx, sqldb.Config{
-		URL:             cfg.URL,
-		FollowerURL:     cfg.FollowerURL,
-		Schema:          cfg.Schema,
-		ReadOnly:        cfg.ReadOnly,
-		MaxClockOffset:  cfg.MaxClockOffset,
-		ReadConnections: cfg.ReadConnections,
-		Timeouts:        cfg.Timeouts,
-		Registerer:      cfg.Registerer,
-		Log:             cfg.Log,
-		Tracer:          cfg.Tracer,
-		ReloadTLS:       cfg.ReloadTLS,
+		URL:            cfg.URL,
+		FollowerURL:    cfg.FollowerURL,
+		Schema:         cfg.Schema,
+		ReadOnly:       cfg.ReadOnly,
+		MaxClockOffset: cfg.MaxClockOffset,
+		MaxConnections: cfg.MaxConnections,
+		Timeouts:       cfg.Timeouts,
+		Registerer:     cfg.Registerer,
+		Log:            cfg.Log,
+		Tracer:         cfg.Tracer,
+		ReloadTLS:      cfg.ReloadTLS,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)
@@ -152,7 +152,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		workers:     cfg.Committer.Workers,
 		adminLogins: make(chan struct{}, adminLogins),
 		// Reads of reactions may use half of the read pool, so that the other half stays free for reads of counts.
-		sharedReads: max(1, cfg.ReadConnections/2),
+		sharedReads: max(1, int(db.Reads.Stat().MaxConns())/2),
 		queues:      map[regionSet]*readQueue{},
 	}
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"likewise/storage"
@@ -140,7 +139,7 @@ func (t countSQL) arguments(args ...any) []any {
 // countQuery reads counter shards in one statement.
 type countQuery struct {
 	source    storage.Source
-	pool      *pgxpool.Pool
+	pool      *pgsession.Pool
 	statement countSQL
 	db        *sqldb.DB
 	primary   *pgsession.PrimaryTracker // nil on CockroachDB

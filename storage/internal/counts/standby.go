@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"likewise/storage"
 	"likewise/storage/internal/pgsession"
 	"likewise/storage/sqldb"
@@ -21,7 +19,7 @@ const reconnectInterval = 5 * time.Second
 
 // standbyChecker checks the health of a hot standby.
 type standbyChecker struct {
-	pool    *pgxpool.Pool
+	pool    *pgsession.Pool
 	primary *pgsession.PrimaryTracker
 	text    string         // the health query
 	clock   *storage.Clock // the primary's time; the checker never updates it

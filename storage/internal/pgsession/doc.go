@@ -1,5 +1,7 @@
-// Package pgsession sets up and checks the sessions of PostgreSQL. CockroachDB needs none of it.
+// Package pgsession sets up and checks the sessions of PostgreSQL. CockroachDB needs only the pools.
 //
+//	pool.go          makes callers wait while the server has no connection left
+//	limit.go         shares the server's remaining connections between the pools
 //	pooler.go        applies session settings, with or without a connection pooler such as PgBouncer
 //	send.go          sends a batch with the settings that a pooler drops
 //	primary.go       checks that the current primary ran a statement

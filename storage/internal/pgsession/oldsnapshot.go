@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -22,13 +21,13 @@ var OldestSnapshotSQL string
 // VACUUM cannot remove row versions that an open snapshot may need. Writes update the same few
 // rows constantly, so old versions pile up and slow the writes.
 type SnapshotWatcher struct {
-	pool     *pgxpool.Pool
+	pool     *Pool
 	interval time.Duration
 	age      prometheus.Gauge
 }
 
 // NewSnapshotWatcher returns a SnapshotWatcher and registers its snapshot age metric. pool must connect to the primary.
-func NewSnapshotWatcher(pool *pgxpool.Pool, interval time.Duration, registerer prometheus.Registerer) *SnapshotWatcher {
+func NewSnapshotWatcher(pool *Pool, interval time.Duration, registerer prometheus.Registerer) *SnapshotWatcher {
 	age := promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
 		Name: "likewise_storage_oldest_snapshot_seconds",
 		Help: "For how long this node has seen the same oldest backend_xmin on the primary. " +

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
 )
 
@@ -150,7 +149,7 @@ func (t *PrimaryTracker) Queue(batch *pgx.Batch, identity *string) {
 // Query runs a statement, and checks in the same round trip that the server is the current
 // primary. After an error, the caller must discard the rows that the scan callback received.
 func (t *PrimaryTracker) Query(
-	ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any,
+	ctx context.Context, pool *Pool, scan func(pgx.Rows) error, sql string, args ...any,
 ) (identity string, err error) {
 	if t == nil {
 		rows, _ := pool.Query(ctx, sql, args...) // pgx also reports the error through rows, so scan returns it

@@ -67,6 +67,6 @@ func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 
 // Send runs a batch of statements on a connection from pool. Behind a connection pooler such as
 // PgBouncer, it first applies the timeouts and other settings to the batch's transaction.
-func Send(ctx context.Context, pool *pgxpool.Pool, batch *pgx.Batch) error {
+func Send(ctx context.Context, pool *Pool, batch *pgx.Batch) error {
 	return pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error { return SendBatch(ctx, conn.Conn(), batch) })
 }

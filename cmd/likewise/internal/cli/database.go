@@ -124,7 +124,7 @@ func connectAdvice(err *sqldb.ConnectError) string {
 		sqldb.ReasonNoRights: `a node's role gets its rights from "likewise migrate --roles"; ` +
 			`the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), ` +
 			`and CREATEROLE for --roles`,
-		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower --commit-workers and --read-connections",
+		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower the nodes' --max-connections",
 		sqldb.ReasonReadOnly:           "name the primary",
 	}[err.Reason]
 	if !ok {

@@ -53,7 +53,6 @@ func (e *environment) startNodes(ctx context.Context) error {
 		Args: []string{
 			"--index-page", indexPage,
 			"--cors-origins", "loopback", "--visitors", // a developer can try the button on any local site, also without logins
-			"--read-connections", "3", // all nodes share one machine with the database
 			"--tombstone-lifetime", "8760h", // the final check compares the versions of undone reactions
 		},
 	}
@@ -62,6 +61,8 @@ func (e *environment) startNodes(ctx context.Context) error {
 	}
 	if e.flags.onCockroach() {
 		config.StartTimeout = cockroachStartTimeout
+	} else {
+		config.Args = append(config.Args, "--max-connections", "18") // all nodes share one machine with the database
 	}
 
 	if e.cluster, err = cluster.Start(ctx, config); err != nil {
