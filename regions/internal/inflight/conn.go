@@ -285,9 +285,8 @@ func (c *conn) chargeFrame(kind byte, size int) {
 	c.setLocked(&c.buffers, max(c.buffers, 6*(c.message-freeBufferBytes))) // TLS, the frame reader and two HPACK decoders have buffers
 }
 
-// addUnreadLocked changes the charge for buffered HTTP/2 bodies. The connection's window does not bound them: net/http
-// (Go 1.26) refunds a reset stream's body twice if the handler still reads it, so a client can grow that window.
-// net/http discards bodies without notice, so the charge is at most what the open requests can buffer.
+// addUnreadLocked changes the charge for buffered HTTP/2 bodies.
+// The server discards bodies without notice, so the charge is at most what the open requests can buffer.
 func (c *conn) addUnreadLocked(size int) {
 	requests := c.streams + c.pending/headerBlockBytes
 	c.setLocked(&c.unread, min(max(c.unread+size, 0), requests*WindowBytes))
