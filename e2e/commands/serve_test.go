@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/certs"
+	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
 )
 
@@ -160,6 +161,39 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 		require.Regexp(t, want, stderr)
 		requireOneLine(t, stderr)
 	}
+}
+
+// R57
+func TestNewConnectionsUseChangedPassword(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "the test changes a role's password")
+	f := newFixtures(t)
+	database := f.database(t, "")
+	admin := storagetest.Conn(t, database)
+	createRole(t, "rotated", database, "ALTER ROLE rotated SUPERUSER")
+	address := changeURL(t, database, func(u *url.URL) { u.User = url.User("rotated") })
+
+	t.Setenv("PGPASSFILE", f.write(t, "passfile", "*:*:*:*:"+rolePassword))
+	t.Setenv("LIKEWISE_DATABASE_URL_FILE", f.write(t, "url", address))
+	n := startNode(t, []string{"serve", "--listen", "127.0.0.1:0", "--dev-secret", "--log-level=debug"})
+
+	for _, step := range []struct{ password, file, content string }{
+		{"sesame-1", "passfile", "*:*:*:*:sesame-1"},
+		{"sesame-2", "url", address + "&password=sesame-2"},
+		{"sesame-2", "url", address + "&password=sesame-3&port=1"}, // another server
+		{"sesame-2", "url", "postgres://rotated:sesame/4@malformed"},
+	} {
+		f.write(t, step.file, step.content)
+		storagetest.Exec(t, admin, "ALTER ROLE rotated PASSWORD '"+step.password+"'")
+		storagetest.Exec(t, admin, "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'rotated'")
+
+		wait.Until(t, "a write succeeds with "+step.content, func() bool {
+			status, _, _ := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--user", "alice")
+			return status == statusOK
+		})
+	}
+
+	require.Contains(t, n.log.String(), "this change needs a restart")
+	require.NotContains(t, n.log.String(), "sesame")
 }
 
 // R53

@@ -27,6 +27,7 @@ type Config struct {
 	MaxConnections int
 	Timeouts       Timeouts
 	ReloadTLS      ReloadTLSFunc
+	RereadURL      RereadURLFunc
 	// WriteConnections returns the default size of the write pool, once the kind of database is known.
 	WriteConnections func(*Traits) int
 	Registerer       prometheus.Registerer
@@ -47,7 +48,7 @@ type DB struct {
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
-	tlsSource       TLSSource                 // for Config.URL; nil if that URL names no TLS files
+	credentials     *credentials              // for Config.URL
 	limit           *pgsession.Limit          // for Config.URL
 	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
@@ -108,12 +109,12 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	sources, err := tlsSources(cfg)
+	sources, err := credentialsByURL(cfg)
 	if err != nil {
 		return err
 	}
 	db.pooler = poolers[cfg.URL]
-	db.tlsSource = sources[cfg.URL]
+	db.credentials = sources[cfg.URL]
 
 	db.SQL, err = NewCatalog(d.WithSchema(cfg.Schema))
 	if err != nil {
@@ -156,7 +157,7 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 			writes:       p.kind == PoolWrite || p.kind == PoolAdmin,
 			pooler:       poolers[p.url],
 			limit:        limits[p.url],
-			tlsSource:    sources[p.url],
+			credentials:  sources[p.url],
 			tracer:       cfg.Tracer,
 		}
 
@@ -212,7 +213,7 @@ func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 // it serves. The heartbeat's connection is not open then, so the node stays within Config.MaxConnections.
 func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
 	cfg := db.Target.Config.Copy()
-	refreshTLS(cfg, db.tlsSource)
+	db.credentials.apply(cfg)
 	if err := db.pooler.Configure(ctx, cfg, settings); err != nil {
 		return nil, db.Target.Explain(ctx, err)
 	}
@@ -308,14 +309,13 @@ func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
 
 // poolOptions holds the settings that differ between connection pools.
 type poolOptions struct {
-	settings map[string]string         // of each session
-	pooler   *pgsession.PoolerDetector // applies the session settings, with or without a connection pooler
-	limit    *pgsession.Limit
-	timeouts Timeouts
-	size     int
-	tracer   pgx.QueryTracer
-	// tlsSource, if not nil, has the current content of the TLS files that the URL names.
-	tlsSource TLSSource
+	settings    map[string]string         // of each session
+	pooler      *pgsession.PoolerDetector // applies the session settings, with or without a connection pooler
+	limit       *pgsession.Limit
+	timeouts    Timeouts
+	size        int
+	tracer      pgx.QueryTracer
+	credentials *credentials
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
 	// lastPrimary, if not nil, names the host to try first.
@@ -329,10 +329,10 @@ type poolOptions struct {
 	writes bool
 }
 
-// prepare sets the certificates, host order, session settings and dialer of a new connection. It is the pool's
+// prepare sets the credentials, host order, session settings and dialer of a new connection. It is the pool's
 // BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
-	refreshTLS(cfg, o.tlsSource)
+	o.credentials.apply(cfg)
 
 	rememberHost := func(string) {}
 	switch {

@@ -1,8 +1,6 @@
 package sqldb
 
 import (
-	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -162,60 +160,4 @@ func (l *lastPrimary) remember(host string) { l.host.Store(&host) }
 
 func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
-}
-
-// TLSSource returns the current certificate and CAs of a database URL.
-type TLSSource interface{ Config() *tls.Config }
-
-// ReloadTLSFunc returns a TLSSource that calls read to reload a URL's files. use is "database" or "database_follower".
-type ReloadTLSFunc func(use string, read func() (*tls.Config, error)) (TLSSource, error)
-
-// tlsSources returns a source for each URL of cfg that names a certificate or a CA.
-func tlsSources(cfg Config) (map[string]TLSSource, error) {
-	sources := map[string]TLSSource{}
-	for _, u := range []struct{ use, url string }{
-		{"database", cfg.URL}, {"database_follower", cfg.FollowerURL},
-	} {
-		if cfg.ReloadTLS == nil || u.url == "" || sources[u.url] != nil {
-			continue
-		}
-		read := func() (*tls.Config, error) { return readTLS(u.url) }
-		if first, err := read(); err != nil || (first.RootCAs == nil && first.Certificates == nil) {
-			continue // opening the URL's pool reports the error
-		}
-		var err error
-		if sources[u.url], err = cfg.ReloadTLS(u.use, read); err != nil {
-			return nil, err
-		}
-	}
-	return sources, nil
-}
-
-// readTLS parses a URL again, which makes pgx read sslcert, sslkey and sslrootcert.
-func readTLS(connString string) (*tls.Config, error) {
-	cfg, err := pgx.ParseConfig(connString)
-	if err != nil {
-		return nil, cmp.Or(errors.Unwrap(err), errURL) // the outer error quotes the URL
-	}
-	for _, attempt := range slices.Concat(hosts(cfg)...) {
-		if attempt.TLSConfig != nil {
-			return attempt.TLSConfig, nil
-		}
-	}
-	return nil, errors.New("the URL does not use TLS")
-}
-
-// refreshTLS gives the configuration of one new connection the current certificate and CAs. A nil source changes nothing.
-func refreshTLS(cfg *pgx.ConnConfig, source TLSSource) {
-	if source == nil {
-		return
-	}
-	groups := hosts(cfg)
-	for _, attempt := range slices.Concat(groups...) {
-		if old := attempt.TLSConfig; old != nil {
-			attempt.TLSConfig = source.Config().Clone()
-			attempt.TLSConfig.ServerName = old.ServerName // the only setting that differs between hosts
-		}
-	}
-	setHostOrder(cfg, groups)
 }

@@ -53,8 +53,11 @@ type Config struct {
 	// Log receives messages for operators. nil disables logging.
 	Log *zap.Logger `kong:"-"`
 
-	// ReloadTLS reloads the TLS certificate files that the database URLs name. If it is nil, the files are read only
-	// once, by Open.
+	// RereadURL, if not nil, is called for each new connection. The connection logs in with the returned URL's credentials.
+	RereadURL sqldb.RereadURLFunc `kong:"-"`
+
+	// ReloadTLS, if not nil, checks and reports the certificates that the URLs name. Without it, a new connection uses
+	// any readable certificate, even an expired one.
 	ReloadTLS sqldb.ReloadTLSFunc `kong:"-"`
 
 	// Tracer observes the statements on all pooled connections. It may be nil.
@@ -132,6 +135,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		Log:            cfg.Log,
 		Tracer:         cfg.Tracer,
 		ReloadTLS:      cfg.ReloadTLS,
+		RereadURL:      cfg.RereadURL,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)

@@ -49,7 +49,7 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema)})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema), RereadURL: cli.RereadSecret})
 	if err != nil {
 		return explain(ctx, err)
 	}

@@ -2,15 +2,11 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"go.uber.org/zap"
-
-	"likewise/regions/tlsreload"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/schema"
@@ -42,11 +38,7 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 		cfg.URL = demo.DatabaseURL
 	}
 
-	// An import or an export can run for hours, so its new connections need the renewed certificate.
-	cfg.ReloadTLS = func(use string, read func() (*tls.Config, error)) (sqldb.TLSSource, error) {
-		return tlsreload.New(use, read, zap.NewNop(), nil)
-	}
-
+	cfg.RereadURL = RereadSecret
 	store, err := sqlstore.Open(ctx, cfg)
 	if err != nil {
 		return nil, ExplainDatabase("database-url", err)

@@ -112,7 +112,7 @@ func (c *Migrate) printStatements(w io.Writer) error {
 }
 
 func (c *Migrate) migrate(ctx context.Context, std cli.Streams) error {
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema)})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: sqldb.SchemaName(c.Schema), RereadURL: cli.RereadSecret})
 	if err != nil {
 		return err
 	}

@@ -99,6 +99,7 @@ func (n *node) openStore(ctx context.Context) (err error) {
 	cfg := n.cfg.Store
 	cfg.Log = n.log
 	cfg.Registerer = n.registry
+	cfg.RereadURL = cli.RereadSecret
 	cfg.ReloadTLS = func(use string, read func() (*tls.Config, error)) (sqldb.TLSSource, error) {
 		return tlsreload.New(use, read, n.log, n.registry)
 	}
