@@ -19,7 +19,8 @@ import (
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	f := newFixtures(t)
 	owner := f.database(t, "")
-	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE SCHEMA likewise; CREATE TABLE videos (id INT8)")
+	storagetest.Exec(t, storagetest.Conn(t, owner),
+		"CREATE SCHEMA likewise; CREATE TABLE videos (id INT8); ALTER DEFAULT PRIVILEGES GRANT DELETE ON TABLES TO PUBLIC")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, migrate...)
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
@@ -39,11 +40,17 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 		})
 	}
 	n := startNode(t, f.singleNode(as[sqldb.WriteRole]))
+
+	const revoke = `REVOKE ALL ON .*reactions.* FROM PUBLIC CASCADE;`
+	require.Regexp(t, revoke, n.log.String())
+	requireOutput(t, statusOK, "^WARNING .*"+revoke+"\nOK", "status", "--addr", n.ops)
+
 	requireLike(t, n, "cat", "alice")
 	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
 	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
-	requireOutput(t, statusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
+	requireOutput(t, statusFailed, `GRANT INSERT ON "like".changes`, f.singleNode(as[sqldb.WriteRole])...)
+	requireOutput(t, statusFailed, "GRANT SELECT", "export", "--schema", "like", "--database-url", as[sqldb.SiteRole])
 	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--spread", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }

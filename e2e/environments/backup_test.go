@@ -83,6 +83,7 @@ func runBackupGuide(t *testing.T, binDir string) {
 		writer := withUser(t, admin, "likewise_write")
 		n := startNode(t, cluster.Config{DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }})
 		sh.env = append(sh.env, "ADMIN_URL="+admin, "LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_ADDR="+n.Addr())
+		require.NotRegexp(t, "REVOKE|could not check", n.log(t), "the guide's roles are not foreign")
 		return n
 	}
 	requireRestored := func(n node, admin string) {

@@ -37,11 +37,13 @@ type Problem struct {
 	Advice string `json:"advice"`
 }
 
-// Database describes the database. If Error is set, only Kind is known.
+// Database describes the database. If Error is set, only Kind and Warnings are known.
 type Database struct {
 	Kind          string `json:"kind"`
 	Error         string `json:"error,omitempty"`
 	SchemaVersion int64  `json:"schema_version"`
+	// Warnings name foreign and missing rights on the tables. They are no problems, because a grant may be intended.
+	Warnings []string `json:"warnings,omitempty"`
 	// AsyncSlots is the number of slots that count asynchronously.
 	AsyncSlots    int     `json:"async_slots"`
 	ProjectionLag float64 `json:"projection_lag_seconds"`

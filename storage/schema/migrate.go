@@ -149,7 +149,12 @@ func (m Manager) Migrate(ctx context.Context, spec Spec) error {
 	defer d.close(ctx)
 
 	if err := d.migrate(ctx, spec); err != nil {
-		return fmt.Errorf("migrate: %w", m.AsConnectError(ctx, err))
+		err = m.AsConnectError(ctx, err)
+		if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok && refused.Reason == sqldb.ReasonNoRights {
+			rows, _ := d.conn.Query(ctx, d.sql.Text("missing_create_right"))
+			refused.Missing, _ = pgx.CollectRows(rows, pgx.RowTo[string]) // without the GRANT, the error still names its cause
+		}
+		return fmt.Errorf("migrate: %w", err)
 	}
 	return nil
 }

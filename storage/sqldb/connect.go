@@ -78,8 +78,7 @@ type ConnectError struct {
 	// Address, User and Database describe the connection attempt. Address is a comma-separated
 	// list of host:port.
 	Address, User, Database string
-	// Missing lists the privileges known to be missing for ReasonNoRights, such as "INSERT on
-	// changes".
+	// Missing lists the GRANT statements that give the missing rights, if these rights are known.
 	Missing []string
 	// Cause is the driver's error. It is nil if the node's own check found the problem, such as missing privileges.
 	Cause error
@@ -87,10 +86,6 @@ type ConnectError struct {
 
 func (e *ConnectError) Error() string {
 	text := fmt.Sprintf("the database %q at %s, as user %q: %s", e.Database, e.Address, e.User, e.Reason.description())
-	if len(e.Missing) > 0 {
-		return text + ": " + strings.Join(e.Missing, ", ")
-	}
-
 	if detail := causeText(e.Cause); detail != "" {
 		text += ": " + detail
 	}
@@ -172,10 +167,11 @@ func isNetworkError(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// Target holds the address and user of a database, so that connection errors can name them.
+// Target holds the address, user and schema of a database, so that connection errors can name them.
 type Target struct {
 	Config   *pgx.ConnConfig
 	Timeouts Timeouts
+	Schema   SchemaName
 }
 
 // connectError returns a ConnectError for the target.
@@ -223,7 +219,11 @@ func (t Target) Explain(ctx context.Context, err error) error {
 		}
 	}
 
-	return t.connectError(reason, err)
+	refused := t.connectError(reason, err)
+	if reason == ReasonNoRights {
+		refused.Missing = t.startupGrants(err)
+	}
+	return refused
 }
 
 // requiresTLS reports whether the configuration forbids plaintext connections.
@@ -300,7 +300,7 @@ var ErrNoAnswer = errors.New("the database did not answer in time")
 const ReadOnlySQL = "SHOW transaction_read_only"
 
 // checkWritable connects and checks that the database accepts writes.
-func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
+func (db *DB) checkWritable(ctx context.Context) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
 
@@ -308,7 +308,7 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 	if err := db.Writes.QueryRow(bounded, ReadOnlySQL).Scan(&readOnly); err != nil {
 		return db.Target.Explain(ctx, err)
 	}
-	if readOnly != "off" && !cfg.ReadOnly {
+	if readOnly != "off" && !db.readOnly {
 		return db.Target.connectError(ReasonReadOnly, nil)
 	}
 

@@ -61,7 +61,8 @@ type DB struct {
 	// ClockOffset is the greatest difference between the clocks of the database's nodes.
 	ClockOffset time.Duration
 
-	tableID atomic.Pointer[string] // CockroachDB's id of the table counter_shards, which a restore changes; nil on PostgreSQL
+	readOnly bool
+	tableID  atomic.Pointer[string] // CockroachDB's id of the table counter_shards, which a restore changes; nil on PostgreSQL
 }
 
 const (
@@ -83,7 +84,13 @@ func Open(ctx context.Context, cfg Config) (*DB, error) {
 		return nil, err
 	}
 
-	db := &DB{clock: &storage.Clock{}, Target: Target{parsed.ConnConfig, cfg.Timeouts}, Log: cfg.Log, Timeouts: cfg.Timeouts}
+	db := &DB{
+		clock:    &storage.Clock{},
+		Target:   Target{parsed.ConnConfig, cfg.Timeouts, cfg.Schema},
+		Log:      cfg.Log,
+		Timeouts: cfg.Timeouts,
+		readOnly: cfg.ReadOnly,
+	}
 	db.polls = failurelog.New(cfg.Log, "the database rejects a background query", "background queries have stopped failing")
 
 	if err := db.openPools(ctx, cfg); err != nil {
@@ -93,7 +100,7 @@ func Open(ctx context.Context, cfg Config) (*DB, error) {
 	db.Writes.Reserved = true
 	db.HeartbeatPool.Reserved = true
 
-	if err := db.checkWritable(ctx, cfg); err != nil {
+	if err := db.checkWritable(ctx); err != nil {
 		db.Close()
 		return nil, err
 	}

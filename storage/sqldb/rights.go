@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
 	"likewise/storage/internal/pgsession"
@@ -15,13 +17,17 @@ import (
 
 // CheckRights checks that the configured database users have every right needed for serving. It
 // returns a ConnectError that lists the missing rights, or ErrNoSchema if the tables do not
-// exist. Read-only callers, such as checks, need fewer rights.
+// exist. With Config.ReadOnly, the rights of ReadRole are enough.
 //
 // A follower that is unreachable or has no tables yet only causes a warning, because a node
 // can serve without it. Missing rights on a reachable follower are an error, because the
 // follower would never become usable.
 func (db *DB) CheckRights(ctx context.Context) error {
-	if err := db.checkRights(ctx, db.Writes, WriteRole); err != nil {
+	role := WriteRole
+	if db.readOnly {
+		role = ReadRole
+	}
+	if err := db.checkRights(ctx, db.Writes, role); err != nil {
 		return err
 	}
 
@@ -33,21 +39,12 @@ func (db *DB) CheckRights(ctx context.Context) error {
 
 // checkRights checks that the database user of pool has all rights of role.
 func (db *DB) checkRights(ctx context.Context, pool *pgsession.Pool, role string) error {
-	target := Target{pool.Config().ConnConfig, db.Timeouts}
+	target := Target{pool.Config().ConnConfig, db.Timeouts, db.Target.Schema}
 
 	bounded, cancel := context.WithTimeout(ctx, db.Timeouts.Read)
 	defer cancel()
 
-	var tables, rights []string
-	for _, g := range db.SQL.Traits.Grants(role) {
-		for right := range strings.SplitSeq(g.Rights, ", ") {
-			for _, table := range g.Tables {
-				tables = append(tables, table)
-				rights = append(rights, right)
-			}
-		}
-	}
-
+	tables, rights := db.SQL.Traits.tableRights(role)
 	found, _ := pool.Query(bounded, db.SQL.Text("missing_rights"), tables, rights) // CollectRows returns the error
 	missing, err := pgx.CollectRows(found, pgx.RowTo[string])
 
@@ -81,6 +78,42 @@ func (db *DB) checkFollowerRights(ctx context.Context) error {
 			zap.Error(err))
 		return nil
 	}
+}
+
+// RightsWarnings returns a warning for each foreign role with access to the tables, and for each right that the node
+// has lost. Each warning ends with the REVOKE or GRANT to run. CockroachDB gets no warnings.
+func (db *DB) RightsWarnings(ctx context.Context) ([]string, error) {
+	if db.Dialect() != PostgreSQL {
+		return nil, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Read)
+	defer cancel()
+
+	var followerUser string
+	if db.FollowerPool != nil {
+		followerUser = db.FollowerPool.Config().ConnConfig.User
+	}
+
+	tables, rights := db.SQL.Traits.tableRights(WriteRole)
+	rows, _ := db.Admin.Query(ctx, db.SQL.Text("rights_warnings"), tables, rights, followerUser) // CollectRows returns the error
+	return pgx.CollectRows(rows, pgx.RowTo[string])
+}
+
+// startupGrants returns the statements that give the right for which the server has refused a login or a first query.
+func (t Target) startupGrants(err error) []string {
+	to := " TO " + pgx.Identifier{t.Config.User}.Sanitize() + ";"
+
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.SeverityUnlocalized == "FATAL" {
+		database := cmp.Or(t.Config.Database, t.Config.User)
+		return []string{"GRANT CONNECT ON DATABASE " + pgx.Identifier{database}.Sanitize() + to}
+	}
+
+	grants := []string{"GRANT USAGE ON SCHEMA " + t.Schema.Identifier() + to}
+	if _, connecting := errors.AsType[*pgconn.ConnectError](err); connecting {
+		return grants // a new connection reads no table, and the tables may not exist yet
+	}
+	return append(grants, "GRANT SELECT ON "+t.Schema.Prefix()+"likewise_versions"+to)
 }
 
 // isUserError reports whether the configured database user causes the failure. Such a
@@ -134,4 +167,17 @@ func (d *Traits) Grants(role string) []Grant {
 	default:
 		return []Grant{{Rights: "SELECT", Tables: followerTables}}
 	}
+}
+
+// tableRights returns the grants of a role as two lists of equal length: the role needs rights[i] on tables[i].
+func (d *Traits) tableRights(role string) (tables, rights []string) {
+	for _, g := range d.Grants(role) {
+		for right := range strings.SplitSeq(g.Rights, ", ") {
+			for _, table := range g.Tables {
+				tables = append(tables, table)
+				rights = append(rights, right)
+			}
+		}
+	}
+	return tables, rights
 }

@@ -72,11 +72,11 @@ func modifyURL(t *testing.T, text, user, database string, settings ...string) st
 }
 
 // createTestRole creates a database user and runs the grants, with $ROLE replaced by the
-// user's name.
+// user's name. The name needs quoting in SQL.
 func createTestRole(t *testing.T, text string, grants ...string) (name string) {
 	t.Helper()
 	storagetest.NeedsPostgreSQL(t, "it makes roles with passwords")
-	name = "likewise_role_" + strings.ToLower(rand.Text()[:8])
+	name = `Odd  "role's"; ` + rand.Text()[:8]
 	conn := storagetest.Conn(t, text)
 	run := func(ctx context.Context, statement string) {
 		_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "$ROLE", pgx.Identifier{name}.Sanitize()))
@@ -117,7 +117,7 @@ func TestOpenReportsConnectReason(t *testing.T) {
 	})
 	t.Run("a read-only session, as on a standby", func(t *testing.T) {
 		t.Parallel()
-		user := createTestRole(t, migrated, "ALTER ROLE $ROLE SET default_transaction_read_only = on")
+		user := createTestRole(t, migrated, "GRANT USAGE ON SCHEMA likewise TO $ROLE; ALTER ROLE $ROLE SET default_transaction_read_only = on")
 		require.Equal(t, sqldb.ReasonReadOnly, openError(t, modifyURL(t, migrated, user, "")).Reason)
 	})
 	t.Run("a server without TLS, where TLS is demanded", func(t *testing.T) {

@@ -18,7 +18,10 @@ import (
 
 // offPath names SQL statements that no client request runs, and that may therefore scan whole tables.
 func offPath() []string {
-	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up"}
+	return []string{
+		"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "rights_warnings",
+		"read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up",
+	}
 }
 
 // onReadConnections names the SQL statements whose plans are checked with the read pool's session settings. All other

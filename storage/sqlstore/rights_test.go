@@ -1,9 +1,13 @@
 package sqlstore_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
@@ -14,37 +18,85 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func TestMigrateReportsMissingRights(t *testing.T) {
+// R57: a user starts without rights, and gets only the grants that the errors name.
+func TestMissingRightsComeWithWorkingGrants(t *testing.T) {
 	t.Parallel()
-	empty := storagetest.EmptyURL(t)
-	user := createTestRole(t, empty)
-	store := storagetest.Open(t, modifyURL(t, empty, user, ""))
-	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})).Reason)
-	require.ErrorIs(t, store.DB.CheckRights(t.Context()), sqldb.ErrNoSchema)
+
+	for _, c := range []struct{ at, prepare, want string }{
+		{storagetest.EmptyURL(t), "", "^GRANT CONNECT.*GRANT CREATE ON DATABASE"},
+		{storagetest.EmptyURL(t), "CREATE SCHEMA likewise", "GRANT USAGE.*GRANT CREATE ON SCHEMA"},
+		{
+			storagetest.URL(t), "REVOKE ALL ON likewise_versions FROM PUBLIC; GRANT DELETE ON changes, counter_shards TO $ROLE",
+			"GRANT DELETE ON likewise.idempotency, likewise.reactions TO",
+		},
+	} {
+		admin := storagetest.Conn(t, c.at)
+		user := createTestRole(t, c.at, c.prepare, "REVOKE CONNECT ON DATABASE "+admin.Config().Database+" FROM PUBLIC")
+
+		var granted string
+		for {
+			err := startLikeNode(t.Context(), modifyURL(t, c.at, user, ""))
+			if err == nil {
+				break
+			}
+
+			grants := strings.Join(requireConnectError(t, err).Missing, " ")
+			require.NotContains(t, granted, grants, "no new GRANT for: %v", err)
+			storagetest.Exec(t, admin, grants)
+			granted += grants
+		}
+		require.Regexp(t, c.want, granted)
+	}
 }
 
-func TestCheckRightsListsMissingRights(t *testing.T) {
-	t.Parallel()
-	migrated := storagetest.URL(t)
-	open := func(grants ...string) *sqlstore.Store {
-		return storagetest.Open(t, modifyURL(t, migrated, createTestRole(t, migrated, append(grants, "GRANT USAGE ON SCHEMA likewise TO $ROLE")...), ""))
+// startLikeNode takes the steps of a single node's start that need rights.
+func startLikeNode(ctx context.Context, url string) error {
+	store, err := sqlstore.Open(ctx, storagetest.Config(url))
+	if err != nil {
+		return err
 	}
-	nothing := open()
-	_, err := nothing.Schema.Topology(t.Context())
-	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
-	_, err = nothing.NextIncarnation(t.Context(), "node-1")
-	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
+	defer store.Close()
 
-	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA likewise TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
-	_, err = reader.Schema.Topology(t.Context())
-	require.NoError(t, err)
-	refused := requireConnectError(t, reader.DB.CheckRights(t.Context()))
-	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
-	require.Subset(t, refused.Missing, []string{"UPDATE on slots", "DELETE on changes"})
-	require.NotContains(t, refused.Missing, "INSERT on changes")
+	err = store.Schema.CheckVersion(ctx)
+	if errors.Is(err, sqldb.ErrNoSchema) {
+		err = store.Schema.Migrate(ctx, schema.Spec{Homes: storagetest.Regions()})
+	}
+	return cmp.Or(err, store.DB.CheckRights(ctx))
+}
 
-	all := open("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA likewise TO $ROLE")
-	require.NoError(t, all.DB.CheckRights(t.Context()))
+// R57
+func TestRightsWarningsComeWithWorkingStatements(t *testing.T) {
+	t.Parallel()
+
+	// The node gets its rights from a group. Neither that group nor the follower's user is a foreign role.
+	const grantAll = "GRANT USAGE ON SCHEMA likewise TO $ROLE; GRANT ALL ON ALL TABLES IN SCHEMA likewise TO $ROLE WITH GRANT OPTION"
+	at := storagetest.URL(t)
+	group := pgx.Identifier{createTestRole(t, at, grantAll)}.Sanitize()
+	node := createTestRole(t, at, "GRANT "+group+" TO $ROLE")
+	store := storagetest.Open(t, modifyURL(t, at, node, ""), func(c *sqlstore.Config) {
+		c.FollowerURL = modifyURL(t, at, createTestRole(t, at, grantAll), "")
+	})
+
+	for _, change := range []string{
+		grantAll,
+		"GRANT DELETE ON reactions TO PUBLIC",
+		"GRANT SELECT (user_id) ON changes, idempotency, erasures TO $ROLE",
+		"GRANT " + group + " TO $ROLE",
+		"SET ROLE " + group + "; GRANT SELECT ON likewise.likewise_merges TO $ROLE; RESET ROLE",
+		"REVOKE INSERT ON changes FROM " + group,
+	} {
+		createTestRole(t, at, change)
+		warnings, err := store.DB.RightsWarnings(t.Context())
+		require.NoError(t, err)
+		require.Len(t, warnings, 1, change)
+
+		_, statement, _ := strings.Cut(warnings[0], "run: ")
+		storagetest.Exec(t, storagetest.Conn(t, at), statement)
+
+		warnings, err = store.DB.RightsWarnings(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, warnings, statement)
+	}
 }
 
 // R57

@@ -165,12 +165,12 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 	var refused *sqldb.ConnectError
 	wait.Until(t, "the error lists the missing rights", func() bool { // wait until the standby has replayed the user and its grants
 		refused = requireConnectError(t, store.DB.CheckRights(t.Context()))
-		return len(refused.Missing) == 2
+		return refused.Cause == nil
 	})
 	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
 	require.Equal(t, user, refused.User)
 	require.Contains(t, proxied, refused.Address)
-	require.Equal(t, []string{"SELECT on heartbeat", "SELECT on topology"}, refused.Missing)
+	require.Contains(t, refused.Missing[0], "GRANT SELECT ON likewise.heartbeat, likewise.topology TO")
 
 	t.Run("an unreachable follower does not prevent startup", func(t *testing.T) {
 		fault := proxy.Arm(pgproxy.Refuse())
@@ -180,7 +180,6 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 		require.Equal(t, 1, logs.FilterMessageSnippet("could not reach the follower").Len())
 	})
 
-	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)
-	require.NoError(t, err)
+	storagetest.Exec(t, storagetest.Conn(t, text), refused.Missing[0])
 	wait.Until(t, "the rights are replayed", func() bool { return store.DB.CheckRights(t.Context()) == nil })
 }

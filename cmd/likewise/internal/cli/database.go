@@ -26,7 +26,8 @@ func (f DatabaseFlags) Validate() error {
 	return errors.Join(CheckDatabaseURL("database-url", f.DatabaseURL), WrapFlag("schema", sqldb.SchemaName(f.Schema).Validate()))
 }
 
-// Open connects with cfg, whose URL and schema it sets, and checks the schema's version. The caller closes the Store.
+// Open connects with cfg, whose URL and schema it sets, and checks the schema's version and the user's rights.
+// The caller closes the Store.
 func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore.Store, error) {
 	cfg.URL = f.DatabaseURL
 	cfg.Schema = sqldb.SchemaName(f.Schema)
@@ -45,6 +46,12 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 	}
 
 	if err := store.Schema.CheckVersion(ctx); err != nil {
+		store.Close()
+		return nil, ExplainDatabase("database-url", err)
+	}
+
+	// A command may not need a table that was dropped by mistake.
+	if err := store.DB.CheckRights(ctx); err != nil && !errors.Is(err, sqldb.ErrNoSchema) {
 		store.Close()
 		return nil, ExplainDatabase("database-url", err)
 	}
@@ -103,8 +110,8 @@ func ExplainDatabase(flag string, err error) error {
 
 func connectAdvice(err *sqldb.ConnectError) string {
 	quote := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-	if err.Reason == sqldb.ReasonNoRights && len(err.Missing) > 0 {
-		return "GRANT these TO " + quote(err.User)
+	if len(err.Missing) > 0 {
+		return "as the owner, run: " + strings.Join(err.Missing, " ")
 	}
 
 	advice, ok := map[sqldb.ConnectReason]string{
@@ -114,8 +121,7 @@ func connectAdvice(err *sqldb.ConnectError) string {
 		sqldb.ReasonWrongPassword: "correct user and password, or this host's line in pg_hba.conf",
 		sqldb.ReasonNoDatabase:    fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quote(err.Database)),
 		sqldb.ReasonNoRights: `a node's role gets its rights from "likewise migrate --roles"; ` +
-			`the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), ` +
-			`and CREATEROLE for --roles`,
+			`the user of migrate must own the tables, and for --roles needs: ALTER ROLE ` + quote(err.User) + " CREATEROLE;",
 		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower the nodes' --max-connections",
 		sqldb.ReasonReadOnly:           "name the primary",
 	}[err.Reason]

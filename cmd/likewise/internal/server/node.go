@@ -132,6 +132,9 @@ func (n *node) openSingle(ctx context.Context) error {
 	if err := n.migrateIfNeeded(ctx); err != nil {
 		return err
 	}
+	if err := n.checkRights(ctx); err != nil {
+		return err
+	}
 
 	topology, err := n.readTopology(ctx)
 	if err != nil {
@@ -140,10 +143,6 @@ func (n *node) openSingle(ctx context.Context) error {
 	if !slices.Equal(topology.Regions(), []routing.Region{self.Region}) {
 		return usageErrorf("region", "this database serves the regions %s, but a single node would serve only %s: "+
 			"correct --region or --database-url, or add --join", regionList(topology), self.Region)
-	}
-
-	if err := n.store.DB.CheckRights(ctx); err != nil {
-		return err
 	}
 
 	n.routes, err = membership.NewSingle(membership.SingleConfig{
@@ -182,7 +181,7 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 	if err := n.store.Schema.CheckVersion(ctx); err != nil {
 		return err
 	}
-	if err := n.store.DB.CheckRights(ctx); err != nil {
+	if err := n.checkRights(ctx); err != nil {
 		return err
 	}
 
@@ -208,6 +207,23 @@ func (n *node) openGossip(ctx context.Context) (err error) {
 	n.gossip, err = membership.NewGossip(cfg)
 	n.routes = n.gossip
 	return err
+}
+
+// checkRights fails if the node lacks a right in the database, and warns if a foreign role has access to the tables.
+func (n *node) checkRights(ctx context.Context) error {
+	if err := n.store.DB.CheckRights(ctx); err != nil {
+		return err
+	}
+
+	warnings, err := n.store.DB.RightsWarnings(ctx)
+	if err != nil {
+		n.log.Warn("could not check which database roles have access to the tables", zap.Error(err))
+	}
+	for _, warning := range warnings {
+		n.log.Warn(warning) // a field would escape the quotes of the statement to paste
+	}
+
+	return nil
 }
 
 // checkRegion warns of a region without slots, which may be a typo. It refuses a region that was never part of

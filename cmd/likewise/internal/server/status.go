@@ -99,6 +99,9 @@ func printReport(w io.Writer, r status.Report) error {
 	for _, problem := range r.Problems {
 		fmt.Fprintf(w, "PROBLEM  %s\n         %s\n", problem.What, problem.Advice)
 	}
+	for _, warning := range r.Database.Warnings {
+		fmt.Fprintf(w, "WARNING  %s\n", warning)
+	}
 	for _, note := range r.Notes {
 		fmt.Fprintf(w, "NOTE     %s\n", note)
 	}
@@ -196,9 +199,13 @@ func (n *node) describeDatabase(ctx context.Context) status.Database {
 		db.ErasureLag = lag.Seconds()
 		return err
 	})
+	reads.Go(func() (err error) {
+		db.Warnings, err = n.store.DB.RightsWarnings(ctx)
+		return err
+	})
 
 	if err := reads.Wait(); err != nil {
-		return status.Database{Kind: db.Kind, Error: sqldb.OneLine(err.Error())}
+		return status.Database{Kind: db.Kind, Warnings: db.Warnings, Error: sqldb.OneLine(err.Error())}
 	}
 
 	return db
