@@ -75,7 +75,7 @@ func TestDataKeepsAcknowledgedLikesAfterKills(t *testing.T) {
 	requireOutput(t, statusOK, "database only", "verify", "--all", "--data", dir)
 	_, exported, _ := invoke(t, "export", "--data", dir)
 	for user := range acknowledged.Range {
-		require.Contains(t, exported, fmt.Sprintf(",%s,", user))
+		require.Contains(t, exported, fmt.Sprintf("\n%s,", user))
 	}
 
 	links, _ := filepath.Glob("/proc/*/cwd")
