@@ -3,9 +3,11 @@ package regions
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"regexp"
 	"time"
 
@@ -53,11 +55,16 @@ type Config struct {
 	// Region is the region in which this node runs. Required.
 	Region routing.Region `kong:"-"`
 
-	Listen string `default:"127.0.0.1:8080" placeholder:"ADDR" help:"Serve clients here."`
+	// Listen is the address of the listener for users.
+	Listen string `kong:"-" default:"127.0.0.1:8080"`
 
 	// Listener, if set, is the listener for users, and the field Listen is then ignored. Create the listener with the
 	// function [Listen]. The Server closes the listener.
 	Listener net.Listener `kong:"-"`
+
+	// PlainListener, if set, serves Deps.Domain without TLS. It shares its limits with the listener for users.
+	// The Server closes it.
+	PlainListener net.Listener `kong:"-"`
 
 	// OpsListener is the listener for operators. The Server closes it. Only this listener serves metrics,
 	// profiles, reflection, Health/Watch, AdminService and ChangeService. If it is nil, the node serves none of them.
@@ -131,6 +138,13 @@ func (c Config) Validate() error {
 	)...)
 }
 
+// Domain provides a certificate from an ACME server, and answers that server's challenges. Any client can cause calls of
+// both methods, so they must not block.
+type Domain interface {
+	GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	http.Handler
+}
+
 // Deps holds the dependencies of a Server. The Server closes none of them.
 // Store, Clock and Routes are required, and the other fields are optional.
 type Deps struct {
@@ -141,6 +155,8 @@ type Deps struct {
 	// Routes provides the current routing map. The types membership.Gossip and membership.Single implement it.
 	Routes peer.Routes
 
+	// Domain turns on TLS for the users' listener, but not for the operators' listener.
+	Domain Domain
 	// ReadOwn reads counts together with the caller's own reactions. Set it to sqlstore.Store.GetWithCounts. If it is
 	// nil, count reads that set the request field own_reaction fail.
 	ReadOwn api.OwnReader

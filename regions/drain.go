@@ -21,7 +21,7 @@ const (
 	announceTimeout = 2 * time.Second
 )
 
-// drain stops the node within DrainTimeout, and lets the calls in flight finish. The public server and the peer server
+// drain stops the node within DrainTimeout, and lets the calls in flight finish. The public servers and the peer server
 // shut down concurrently. The operators' server shuts down last, so that metrics and health checks stay available
 // during the drain.
 func (s *Server) drain(ctx context.Context) error {
@@ -31,9 +31,10 @@ func (s *Server) drain(ctx context.Context) error {
 	s.FailHealthChecks()
 	defer time.AfterFunc(streamGrace, s.endStreams).Stop()
 
-	var peers errgroup.Group
-	peers.Go(func() error { return s.drainPeers(ctx) })
-	err := errors.Join(shutdown(ctx, s.publicServer, "users"), peers.Wait())
+	var others errgroup.Group
+	others.Go(func() error { return shutdown(ctx, s.plainServer, "users without TLS") })
+	others.Go(func() error { return s.drainPeers(ctx) })
+	err := errors.Join(shutdown(ctx, s.publicServer, "users"), others.Wait())
 
 	return errors.Join(err, shutdown(ctx, s.opsServer, "operators"))
 }

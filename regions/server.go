@@ -50,6 +50,7 @@ type Server struct {
 	publicListener, peerListener net.Listener // peerListener is nil if this node runs alone
 
 	publicServer *graceful.Server
+	plainServer  *graceful.Server // nil if Config.PlainListener is nil
 	peerServer   *graceful.Server // nil if this node runs alone
 	opsServer    *graceful.Server // nil if Config.OpsListener is nil
 }
@@ -214,7 +215,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Close closes the listeners of a Server that has not run.
 func (s *Server) Close() {
-	for _, listener := range []net.Listener{s.publicListener, s.peerListener, s.cfg.OpsListener} {
+	for _, listener := range []net.Listener{s.publicListener, s.peerListener, s.cfg.PlainListener, s.cfg.OpsListener} {
 		if listener != nil {
 			_ = listener.Close() // the listener has accepted no connection
 		}

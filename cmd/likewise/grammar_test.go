@@ -71,7 +71,7 @@ func TestVariablesOfOtherCommandsThanServeAndMigrate(t *testing.T) {
 				require.Equal(t, []string{variable}, flag.Envs)
 			} else if len(flag.Envs) > 0 {
 				require.Equal(t, []string{variable}, flag.Envs)
-				require.Regexp(t, `^(addr|to|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|tls-cert)$`, flag.Name, command.Path())
+				require.Regexp(t, `^(addr|to|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-secret|kafka-\w+|listen|domain|tls-cert)$`, flag.Name, command.Path())
 			}
 		}
 	}
@@ -94,7 +94,7 @@ regions: [eu, us] # a flag of migrate
 
 	parsed, err := parseServe(t, "--listen", "127.0.0.1:1003")
 	require.NoError(t, err)
-	require.Equal(t, "127.0.0.1:1003", parsed.Serve.Server.Listen)
+	require.Equal(t, "127.0.0.1:1003", parsed.Serve.Listen)
 	require.Equal(t, "variable", parsed.Serve.Server.Node)
 	require.Equal(t, "file", parsed.Serve.Region)
 	require.Equal(t, 2*time.Second, parsed.Serve.Server.Deadline)
@@ -181,9 +181,7 @@ func TestNodeFlagsSelectTheNodeAndItsPort(t *testing.T) {
 			require.Equal(t, want, node.URL)
 		}
 	}
-	parsed, err := parseServe(t)
-	require.NoError(t, err)
-	requireURLs(cli.NodeFlags{}, "http://"+parsed.Serve.Server.Listen, "http://127.0.0.1:8180")
+	requireURLs(cli.NodeFlags{}, "http://127.0.0.1:8080", "http://127.0.0.1:8180")
 
 	demo := cli.Deployment{PID: os.Getpid(), Regions: []cli.RegionAddrs{
 		{Name: "eu", Addrs: []string{"eu:1"}, OpsAddrs: []string{"eu:2"}},

@@ -62,6 +62,12 @@ func TestArchivesHaveTheirPlatformVersionAndChecksum(t *testing.T) {
 	require.Equal(t, 7, strings.Count(checked, ": OK"), "four archives, two deb packages and the npm package:\n%s", checked)
 }
 
+// R30: testdata/readme has the assertions, because they run in a private network with an ACME server.
+func TestReadmeCommandServesLikeOverHTTPS(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, bash(t, "deploy/release/testdata/readme "+testcluster.Binary(t)), "all checks passed")
+}
+
 // The test types two abbreviations into each shell's terminal. The command succeeds only if Tab completes both.
 func TestCompletionsWorkInShells(t *testing.T) {
 	t.Parallel()

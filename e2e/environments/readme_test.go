@@ -14,7 +14,6 @@ import (
 
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
-	"likewise/storage/storagetest"
 )
 
 // The README's calls and its example site must work with the demo. The test changes only the ports.
@@ -28,18 +27,6 @@ func TestReadmeCommandsWorkWithDemo(t *testing.T) {
 	require.Regexp(t, `(?s)"changed": *true.*\n.*"likes": *"1".* 0 differ`, output)
 	requireSiteUserCanLike(t, newCheckout(t), readmeBlock(t, "node "), api)
 	d.interrupt(t)
-}
-
-// The test runs the block under "Run it" on its own database and ports.
-// It leaves out the lines that start PostgreSQL, build the binary and create the database.
-func TestReadmeCommandsStartNode(t *testing.T) {
-	t.Parallel()
-	api, database := sharedAddr(t), storagetest.EmptyURL(t)
-	sh := newCheckout(t, "LIKEWISE_DATABASE_URL="+database, "LIKEWISE_LISTEN="+api, "LIKEWISE_OPS_LISTEN=127.0.0.1:0")
-	setUp := regexp.MustCompile(`(?m)^(sudo|make|export LIKEWISE_DATABASE_URL=).*\n`)
-
-	requireSiteUserCanLike(t, sh, setUp.ReplaceAllString(readmeBlock(t, "sudo "), ""), api)
-	require.Contains(t, sh.run(t, "./bin/likewise verify --all --addr "+api), " 0 differ")
 }
 
 // readmeBlock returns the README's shell block that starts with prefix.

@@ -150,8 +150,9 @@ func (r *Report) checkHealth(nodes []Node) {
 		return when(!slices.Contains([]string{"", "up", "lagging", "paused"}, h.Follower), "the follower is unusable ("+h.Follower+")")
 	})
 
-	r.addForNodes(nodes, "Replace the certificate's files. The node reloads them.", func(h Health) string {
-		return when(h.CertificateDays != nil && *h.CertificateDays < minCertificateDays, "a certificate has less than two weeks left")
+	r.addForNodes(nodes, "Replace the certificate's files. For the certificate of --domain, read the node's log.", func(h Health) string {
+		return when(h.CertificateDays != nil && *h.CertificateDays < minCertificateDays,
+			"a certificate has less than two weeks left, or is missing")
 	})
 }
 

@@ -33,7 +33,7 @@ func TestProblems(t *testing.T) {
 		"other database":      {other: Health{TopologyConflicts: 1, PrimaryServer: "db", PrimaryIdentity: "7"}, want: "eu-2: writes go to db (identity 7), but other nodes use another primary"},
 		"long follower lag":   {other: Health{Follower: "lagging", FollowerLag: new(20.0)}, want: "eu-2: the follower lags"},
 		"promoted follower":   {other: Health{Follower: "promoted"}, want: "eu-2: the follower is unusable (promoted)"},
-		"certificate":         {other: Health{CertificateDays: new(-1.0)}, want: "eu-2: a certificate has less than two weeks left"},
+		"certificate":         {other: Health{CertificateDays: new(-1.0)}, want: "eu-2: a certificate has less than two weeks left, or is missing"},
 		"retention":           {other: Health{RetentionLag: 4000}, want: "eu-2: retention is over an hour behind"},
 		"erasure":             {db: Database{ErasureLag: 25 * 3600}, want: "an erasure has been pending for 25h0m0s"},
 	} {

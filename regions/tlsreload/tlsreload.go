@@ -48,14 +48,25 @@ func New(use string, read ReadFunc, log *zap.Logger, registerer prometheus.Regis
 	}
 
 	if len(first.Certificates) > 0 {
-		promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{ //nolint:promlinter // operators plan renewals in days
-			Name: "likewise_certificate_days_left",
-			Help: "Days until the certificate that new connections use expires. " +
-				"Low: the files were not renewed, or the node refuses the new files.",
-			ConstLabels: prometheus.Labels{"use": use},
-		}, func() float64 { return time.Until(s.Certificate().Leaf.NotAfter).Hours() / 24 })
+		ReportDaysLeft(use, s.Certificate, registerer)
 	}
 	return s, nil
+}
+
+// ReportDaysLeft registers the metric of a certificate's expiry. The metric is 0 while current returns nil.
+func ReportDaysLeft(use string, current func() *tls.Certificate, registerer prometheus.Registerer) {
+	promauto.With(registerer).NewGaugeFunc(prometheus.GaugeOpts{ //nolint:promlinter // operators plan renewals in days
+		Name: "likewise_certificate_days_left",
+		Help: "Days until the certificate that new connections use expires. " +
+			"Low: the certificate was not renewed, or the node refuses the new files.",
+		ConstLabels: prometheus.Labels{"use": use},
+	}, func() float64 {
+		certificate := current()
+		if certificate == nil {
+			return 0
+		}
+		return time.Until(certificate.Leaf.NotAfter).Hours() / 24
+	})
 }
 
 // Config returns what the files held at most a second ago. While the files are unusable, it returns their last

@@ -60,7 +60,7 @@ const (
 	pressureTime = 10 * time.Second
 )
 
-// Budget accounts for the connections of one server. It is safe for concurrent use.
+// Budget accounts for the connections of a node's public servers. It is safe for concurrent use.
 type Budget struct {
 	proxies     limits.Proxies
 	dropped     prometheus.Counter

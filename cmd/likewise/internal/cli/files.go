@@ -39,7 +39,7 @@ type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // trusts the CAs that are currently in the file that a flag names.
 func TLSDialer(flag, path string, protocols ...string) (DialFunc, error) {
 	source, err := tlsreload.New(flag, func() (*tls.Config, error) {
-		roots, err := readCA(flag, path)
+		roots, err := ReadCA(flag, path)
 		return &tls.Config{RootCAs: roots, NextProtos: protocols, MinVersion: tls.VersionTLS12}, err
 	}, zap.NewNop(), nil)
 	if err != nil {
@@ -52,9 +52,9 @@ func TLSDialer(flag, path string, protocols ...string) (DialFunc, error) {
 	}, nil
 }
 
-// readCA reads the PEM certificates in the file that a flag names. For an empty path it returns nil, which
+// ReadCA reads the PEM certificates in the file that a flag names. For an empty path it returns nil, which
 // makes TLS trust the machine's CAs.
-func readCA(flag, path string) (*x509.CertPool, error) {
+func ReadCA(flag, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}

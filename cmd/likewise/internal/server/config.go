@@ -22,6 +22,7 @@ func (c *Serve) configure() error {
 	if c.Server.Node == "" {
 		c.Server.Node, _ = os.Hostname() // without a host name, checkName asks for --name
 	}
+	c.Server.Listen = cmp.Or(c.Listen, defaultListen(c.Domain))
 	if !c.single() {
 		c.Gossip.BindAddr = cmp.Or(c.Gossip.BindAddr, defaultGossipListen)
 		c.Peers.Listen = cmp.Or(c.Peers.Listen, defaultPeerListen)
@@ -30,6 +31,7 @@ func (c *Serve) configure() error {
 	err := cmp.Or(
 		c.configureData(),
 		c.checkName(),
+		c.checkDomain(),
 		c.checkURLs(),
 		c.checkListeners(),
 		c.checkDevSecret(),
@@ -65,6 +67,9 @@ func (c *Serve) configureHTTP() (err error) {
 	cfg.TrustedProxies, err = limits.ParseProxies(c.TrustedProxies)
 	if err != nil {
 		return cli.WrapFlag("trusted-proxies", err)
+	}
+	if c.Domain != "" {
+		cfg.TrustedProxies = cfg.TrustedProxies.OrDirect()
 	}
 
 	cfg.HTTP.CheckPublicHost = c.usesDevSecret()

@@ -28,6 +28,8 @@ type Serve struct {
 	Retention retention.Config        `kong:"embed"`
 
 	Region    string `placeholder:"NAME" help:"Run in this region. Required with --join. Default: the database's region, or \"local\"."`
+	Domain    string `placeholder:"NAME" help:"Serve HTTPS for this name, with a certificate from Let's Encrypt, whose terms you accept. Needs --data."`
+	Listen    string `placeholder:"ADDR" help:"Serve clients here. Default: 127.0.0.1:8080, or with --domain the ports 443 and 80."`
 	OpsListen string `placeholder:"ADDR" help:"Serve metrics and administration here. Keep it private. Default: 127.0.0.1:8180, or a free port."`
 	JWTSecret string `name:"jwt-secret" placeholder:"SECRET" help:"Verify tokens with this secret of 32 bytes or more."`
 	DevSecret bool   `help:"Use the public development secret, on loopback."`
@@ -36,9 +38,11 @@ type Serve struct {
 	LogLevel  string `default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" group:"Node:" help:"Log from this level up: debug, info, warn or error. Only debug shows the log of a failed start."`
 	IndexPage string `hidden:"" lineonly:"" placeholder:"FILE" help:"Serve this HTML file at /, and name in each write's reply the nodes that handled it. The demo sets this flag."`
 
+	ACMEDirectory  string        `name:"acme-directory" placeholder:"URL" group:"HTTP:" help:"Get the certificate of --domain from this ACME directory. Default: Let's Encrypt."`
+	ACMECA         string        `name:"acme-ca" placeholder:"FILE" group:"HTTP:" help:"Verify --acme-directory with the CAs in this PEM file. Default: the machine's CAs."`
 	TLSCert        string        `name:"tls-cert" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Serve TLS on --listen and --ops-listen with this PEM certificate chain."`
 	TLSKey         string        `name:"tls-key" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Read the private key of --tls-cert from this PEM file."`
-	TrustedProxies []string      `placeholder:"NETWORK" group:"HTTP:" help:"Trust X-Forwarded-For from these networks, such as 10.0.0.0/8, and limit each client network's reads and connections. Give \"none\" if clients connect directly."`
+	TrustedProxies []string      `placeholder:"NETWORK" group:"HTTP:" help:"Trust X-Forwarded-For from these networks, such as 10.0.0.0/8, and limit each client network's reads and connections. Give \"none\" if clients connect directly, which is the default with --domain."`
 	DrainDelay     time.Duration `default:"0s" zero:"" placeholder:"DURATION" group:"HTTP:" help:"After a stop signal, fail /healthz but keep serving for this time. Use twice the load balancer's check interval. 0 turns it off."`
 
 	JWTSecondSecret string `name:"jwt-second-secret" placeholder:"SECRET" group:"Tokens:" help:"Also accept tokens of this secret, while you rotate --jwt-secret."`

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -16,7 +17,8 @@ const healthcheckTimeout = 30 * time.Second
 
 // Healthcheck is the command "likewise healthcheck".
 type Healthcheck struct {
-	Listen  string `env:"LIKEWISE_LISTEN" default:"127.0.0.1:8080" placeholder:"ADDR" help:"Call the node at this address, which is the value of serve's --listen."`
+	Listen  string `env:"LIKEWISE_LISTEN" placeholder:"ADDR" help:"Call the node at this address, which is the value of serve's --listen. Default: as for serve."`
+	Domain  string `env:"LIKEWISE_DOMAIN" placeholder:"NAME" help:"Use TLS and port 443 if this flag is set, as serve does."`
 	TLSCert string `name:"tls-cert" env:"LIKEWISE_TLS_CERT" placeholder:"FILE" help:"Use TLS if this flag is set, as serve does. The file is not read."`
 }
 
@@ -35,7 +37,7 @@ func (c *Healthcheck) Run(ctx context.Context) error {
 }
 
 func (c *Healthcheck) check(ctx context.Context) error {
-	host, port, err := net.SplitHostPort(c.Listen)
+	host, port, err := net.SplitHostPort(cmp.Or(c.Listen, defaultListen(c.Domain)))
 	if err != nil {
 		return cli.FlagErrorf("listen", "want host:port, have %q", c.Listen)
 	}
@@ -44,7 +46,7 @@ func (c *Healthcheck) check(ctx context.Context) error {
 	}
 
 	scheme := "http://"
-	if c.TLSCert != "" {
+	if c.TLSCert != "" || c.Domain != "" {
 		scheme = "https://"
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"syscall"
 
 	"go.uber.org/zap"
@@ -14,6 +15,9 @@ import (
 
 func (n *node) listen(ctx context.Context) (err error) {
 	if n.apiListener, err = regions.Listen(ctx, n.cfg.Server.Listen); err != nil {
+		if n.cfg.Domain != "" && n.cfg.Listen == "" {
+			return listenError("domain", n.cfg.Server.Listen, err)
+		}
 		return listenError("listen", n.cfg.Server.Listen, err)
 	}
 
@@ -73,8 +77,13 @@ func listenError(flag, addr string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, syscall.EADDRINUSE) && flag == "domain":
+		return cli.FlagErrorf(flag, "%s is in use: stop the web server there, or make it the node's proxy and remove --domain", addr)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return cli.FlagErrorf(flag, "%s is in use: stop the program that listens there, or choose another port", addr)
+	case errors.Is(err, syscall.EACCES) && flag == "domain":
+		binary, _ := os.Executable() // the advice is useful even without the path
+		return cli.FlagErrorf(flag, `this user may not listen on %s: allow it with "sudo setcap cap_net_bind_service=+ep %s"`, addr, binary)
 	case errors.Is(err, syscall.EACCES):
 		return cli.FlagErrorf(flag, "this user may not listen on %s: choose a port above 1023", addr)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):

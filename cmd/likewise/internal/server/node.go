@@ -38,6 +38,9 @@ type node struct {
 	gossip                                 *membership.Gossip // nil on a single node
 	routes                                 routes
 	server                                 *regions.Server
+
+	domain        *domain      // nil without --domain
+	plainListener net.Listener // port 80 of --domain, or nil
 }
 
 // routes provides the current routing map. Run keeps the map up to date.
@@ -73,7 +76,8 @@ func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func())
 	defer n.close()
 
 	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
-	for _, step := range []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openRoutes, n.openServer, n.publish} {
+	steps := []func(context.Context) error{n.openTraces, n.openStore, n.listen, n.openDomain, n.openRoutes, n.openServer, n.publish}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -84,12 +88,15 @@ func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func())
 
 // close closes the listeners and the store, as far as the node has opened them.
 func (n *node) close() {
-	for _, listener := range []net.Listener{n.apiListener, n.opsListener, n.peerListener} {
+	for _, listener := range []net.Listener{n.apiListener, n.plainListener, n.opsListener, n.peerListener} {
 		if listener != nil {
 			listener.Close() // already closed if the server ran
 		}
 	}
 
+	if n.domain != nil {
+		n.domain.cache.Stop()
+	}
 	if n.store != nil {
 		n.store.Close()
 	}
@@ -276,6 +283,10 @@ func (n *node) openServer(ctx context.Context) (err error) {
 	deps.DescribeDatabase = n.describeDatabase
 	if n.traces != nil {
 		deps.Tracer = n.traces.Tracer("likewise")
+	}
+	if n.domain != nil {
+		cfg.PlainListener = n.plainListener
+		deps.Domain = n.domain
 	}
 	if n.gossip != nil {
 		cfg.Peers.Listener = n.peerListener

@@ -59,7 +59,12 @@ func (n *node) run(ctx context.Context, onServing func()) error {
 	for _, job := range jobs {
 		background.Go(func() { job(serveCtx) })
 	}
-	background.Go(func() { n.announce(serveCtx, opened, onServing) })
+	background.Go(func() {
+		n.announce(serveCtx, opened, onServing)
+		if n.domain != nil {
+			n.domain.obtain(serveCtx)
+		}
+	})
 
 	err := group.Wait()
 	background.Wait()
