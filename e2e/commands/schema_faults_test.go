@@ -30,7 +30,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, statusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
 	prefix := schema.RolePrefix(admin.Config().Database, "like")
-	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole} {
+	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.SiteRole} {
 		name := prefix + role
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[role] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })

@@ -25,8 +25,7 @@ type role struct {
 func roles() []role {
 	return []role{
 		{kind: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "Nodes"},
-		{kind: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "Commands that only read"},
-		{kind: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
+		{kind: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "Readers"},
 		{kind: sqldb.SiteRole, pool: sqldb.PoolRead, subject: "A site's own queries"},
 	}
 }
@@ -48,7 +47,7 @@ func RolePrefix(database string, schema sqldb.SchemaName) string {
 		prefix += "__" + schema.String()
 	}
 
-	if !plainName.MatchString(database) || !plainName.MatchString(schema.String()) || len(prefix+"_"+sqldb.CountsReaderRole) > maxNameBytes {
+	if !plainName.MatchString(database) || !plainName.MatchString(schema.String()) || len(prefix+"_"+sqldb.WriteRole) > maxNameBytes {
 		hash := sha256.Sum256([]byte(database + "." + schema.String()))
 		return fmt.Sprintf("likewise_%x_", hash[:8])
 	}

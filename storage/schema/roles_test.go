@@ -17,7 +17,7 @@ func TestRolePrefixIsValidAndDiffersForEachInstallation(t *testing.T) {
 	long, seen := strings.Repeat("x", 40), map[string]bool{}
 	for _, database := range []string{"likewise", "likewise_a", "a", "A", "_a", "a_", "a_b", "a__b", "a-b", `a"; --`, long, long + "1", long + "2"} {
 		for _, name := range []sqldb.SchemaName{"likewise", "public", "a", "b", "_b", "a_b"} {
-			role := schema.RolePrefix(database, name) + sqldb.CountsReaderRole
+			role := schema.RolePrefix(database, name) + sqldb.WriteRole
 			require.Regexp(t, `^[a-z0-9_]{1,63}$`, role)
 			require.NotContains(t, seen, role, "database %s, schema %s", database, name)
 			seen[role] = true

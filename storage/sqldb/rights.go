@@ -63,7 +63,7 @@ func (db *DB) checkRights(ctx context.Context, pool *pgsession.Pool, role string
 }
 
 func (db *DB) checkFollowerRights(ctx context.Context) error {
-	err := db.checkRights(ctx, db.FollowerPool, CountsReaderRole)
+	err := db.checkRights(ctx, db.FollowerPool, ReadRole)
 	refused, ok := errors.AsType[*ConnectError](err)
 
 	switch {
@@ -123,10 +123,9 @@ func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == R
 // The login roles that "likewise migrate --roles" creates. They have no password: the operator adds
 // passwords or certificates. On the server, each name has a prefix (see schema.RolePrefix).
 const (
-	WriteRole        = "write"         // for a node's --database-url, and for commands that write
-	ReadRole         = "read"          // for commands that only read
-	CountsReaderRole = "counts_reader" // for a node's --follower-url
-	SiteRole         = "site"          // for a site's own queries of the view video_counts
+	WriteRole = "write" // for a node's --database-url, and for commands that write
+	ReadRole  = "read"  // for a node's --follower-url, and for commands that only read
+	SiteRole  = "site"  // for a site's own queries of the view video_counts
 )
 
 // Grant is a list of rights on tables.
@@ -145,10 +144,6 @@ func (d *Traits) Grants(role string) []Grant {
 		placements = []string{"placements"}
 	}
 
-	followerTables := append([]string{
-		"topology", "videos", "counter_shards", "cursors", "slots", "reactions", "changes", "audits",
-	}, heartbeat...)
-
 	switch role {
 	case WriteRole:
 		return []Grant{
@@ -162,10 +157,9 @@ func (d *Traits) Grants(role string) []Grant {
 		}
 	case SiteRole:
 		return []Grant{{Rights: "SELECT", Tables: []string{"video_counts"}}}
-	case ReadRole:
-		return []Grant{{Rights: "SELECT", Tables: slices.Concat(followerTables, placements)}}
-	default:
-		return []Grant{{Rights: "SELECT", Tables: followerTables}}
+	default: // ReadRole
+		tables := []string{"topology", "videos", "counter_shards", "cursors", "slots", "reactions", "changes", "audits"}
+		return []Grant{{Rights: "SELECT", Tables: slices.Concat(tables, heartbeat, placements)}}
 	}
 }
 

@@ -111,7 +111,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		require.NoError(t, owner.Schema.Migrate(t.Context(), spec))
 	}
 	prefix := schema.RolePrefix(admin.Config().Database, "")
-	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SiteRole}
+	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.SiteRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {
@@ -128,7 +128,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		as[role] = modifyURL(t, at, prefix+role, "")
 	}
 
-	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) { c.FollowerURL = as[sqldb.CountsReaderRole] })
+	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) { c.FollowerURL = as[sqldb.ReadRole] })
 	require.NoError(t, store.DB.CheckRights(t.Context()))
 	_, err := store.Schema.Topology(t.Context())
 	require.NoError(t, err)
@@ -155,10 +155,9 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	require.EqualValues(t, 1, storagetest.Number(t, storagetest.Conn(t, as[sqldb.SiteRole]), "SELECT count(*) FROM likewise.video_counts"))
 
 	for role, forbidden := range map[string][]string{
-		sqldb.WriteRole:        {"DELETE FROM audits", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
-		sqldb.ReadRole:         {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
-		sqldb.CountsReaderRole: {"SELECT key FROM idempotency", "SELECT secret FROM erasure_key", "UPDATE counter_shards SET likes = 1"},
-		sqldb.SiteRole:         {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
+		sqldb.WriteRole: {"DELETE FROM audits", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
+		sqldb.ReadRole:  {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "SELECT secret FROM erasure_key", "UPDATE videos SET state = 1"},
+		sqldb.SiteRole:  {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
 	} {
 		conn := storagetest.Conn(t, as[role])
 		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off; SET search_path = likewise")

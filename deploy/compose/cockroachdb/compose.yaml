@@ -189,7 +189,7 @@ services:
       LIKEWISE_NAME: eu-1
       LIKEWISE_PEER_ADVERTISE: likewise-eu-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
 
   likewise-eu-2:
     <<: *likewise
@@ -199,7 +199,7 @@ services:
       LIKEWISE_NAME: eu-2
       LIKEWISE_PEER_ADVERTISE: likewise-eu-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
 
   likewise-us-1:
     <<: *likewise
@@ -209,7 +209,7 @@ services:
       LIKEWISE_NAME: us-1
       LIKEWISE_PEER_ADVERTISE: likewise-us-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
 
   likewise-us-2:
     <<: *likewise
@@ -219,7 +219,7 @@ services:
       LIKEWISE_NAME: us-2
       LIKEWISE_PEER_ADVERTISE: likewise-us-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
 
   likewise-ap-1:
     <<: *likewise
@@ -229,7 +229,7 @@ services:
       LIKEWISE_NAME: ap-1
       LIKEWISE_PEER_ADVERTISE: likewise-ap-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
 
   likewise-ap-2:
     <<: *likewise
@@ -239,7 +239,7 @@ services:
       LIKEWISE_NAME: ap-2
       LIKEWISE_PEER_ADVERTISE: likewise-ap-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
-      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_read@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
 
   # Port 8080 balances over all regions. Port 8081 prefers eu, 8082 us, and 8083 ap.
   balancer:

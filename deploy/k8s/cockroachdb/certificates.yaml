@@ -48,10 +48,10 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: likewise-counts-reader
+  name: likewise-read
 spec:
-  secretName: likewise-counts-reader
-  commonName: likewise_counts_reader
+  secretName: likewise-read
+  commonName: likewise_read
   issuerRef: {name: cockroachdb-ca, kind: Issuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}

@@ -10,9 +10,9 @@ spec:
         - name: likewise
           volumeMounts:
             - {name: write, mountPath: /certs/write, readOnly: true}
-            - {name: counts-reader, mountPath: /certs/counts-reader, readOnly: true}
+            - {name: read, mountPath: /certs/read, readOnly: true}
       volumes:
         - name: write
           secret: {secretName: likewise-write, defaultMode: 0440}
-        - name: counts-reader
-          secret: {secretName: likewise-counts-reader, defaultMode: 0440}
+        - name: read
+          secret: {secretName: likewise-read, defaultMode: 0440}

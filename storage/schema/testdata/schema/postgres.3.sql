@@ -303,47 +303,26 @@ ALTER ROLE likewise_write SET statement_timeout = '4000';
 -- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET tcp_user_timeout = '3000';
 
--- Commands that only read log in as likewise_read. It has no password: give it one, or certificates.
+-- Readers log in as likewise_read. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_read') THEN CREATE ROLE likewise_read LOGIN; END IF; END $$;
 
--- Commands that only read may connect to the database.
+-- Readers may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 
--- Commands that only read may use the schema.
+-- Readers may use the schema.
 GRANT USAGE ON SCHEMA likewise TO likewise_read;
 
--- Commands that only read.
+-- Readers.
 GRANT SELECT ON TABLE likewise.topology, likewise.videos, likewise.counter_shards, likewise.cursors, likewise.slots, likewise.reactions, likewise.changes, likewise.audits, likewise.heartbeat TO likewise_read;
 
--- Commands that only read: a limit for every session.
+-- Readers: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
 
--- Commands that only read: a limit for every session.
+-- Readers: a limit for every session.
 ALTER ROLE likewise_read SET statement_timeout = '4000';
 
--- Commands that only read: a limit for every session.
+-- Readers: a limit for every session.
 ALTER ROLE likewise_read SET tcp_user_timeout = '3000';
-
--- A node's follower reads log in as likewise_counts_reader. It has no password: give it one, or certificates.
-DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_counts_reader') THEN CREATE ROLE likewise_counts_reader LOGIN; END IF; END $$;
-
--- A node's follower reads may connect to the database.
-GRANT CONNECT ON DATABASE "likewise" TO likewise_counts_reader;
-
--- A node's follower reads may use the schema.
-GRANT USAGE ON SCHEMA likewise TO likewise_counts_reader;
-
--- A node's follower reads.
-GRANT SELECT ON TABLE likewise.topology, likewise.videos, likewise.counter_shards, likewise.cursors, likewise.slots, likewise.reactions, likewise.changes, likewise.audits, likewise.heartbeat TO likewise_counts_reader;
-
--- A node's follower reads: a limit for every session.
-ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';
-
--- A node's follower reads: a limit for every session.
-ALTER ROLE likewise_counts_reader SET statement_timeout = '1000';
-
--- A node's follower reads: a limit for every session.
-ALTER ROLE likewise_counts_reader SET tcp_user_timeout = '3000';
 
 -- A site's own queries log in as likewise_site. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_site') THEN CREATE ROLE likewise_site LOGIN; END IF; END $$;

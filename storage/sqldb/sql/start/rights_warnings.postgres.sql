@@ -18,7 +18,7 @@ node_roles AS (
 -- The pattern also matches Likewise's roles after the database was renamed, and behind a pooler's alias.
 trusted AS (
     SELECT oid FROM pg_catalog.pg_roles
-     WHERE rolsuper OR rolname ~ '^likewise_(.+_)?(write|read|counts_reader)$'
+     WHERE rolsuper OR rolname ~ '^likewise_(.+_)?(write|read)$'
         OR oid IN (SELECT relowner FROM tables UNION SELECT oid FROM node_roles)),
 -- The roles whose access is intended. A member with CREATEROLE is an administrator, as on a managed server without superusers.
 intended AS (
