@@ -71,6 +71,9 @@ func modifyURL(t *testing.T, text, user, database string, settings ...string) st
 	return u.String()
 }
 
+// grantAll gives rights in one database only. A member of the superuser would cause warnings in other tests' databases.
+const grantAll = "GRANT USAGE ON SCHEMA likewise TO $ROLE; GRANT ALL ON ALL TABLES IN SCHEMA likewise TO $ROLE WITH GRANT OPTION"
+
 // createTestRole creates a database user and runs the grants, with $ROLE replaced by the
 // user's name. The name needs quoting in SQL.
 func createTestRole(t *testing.T, text string, grants ...string) (name string) {
@@ -251,7 +254,7 @@ func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 func TestLookUpGetsAConnectionWhileReadsHaveAllOthers(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	user := createTestRole(t, text, "GRANT likewise TO $ROLE")
+	user := createTestRole(t, text, grantAll)
 	proxy, proxied := startProxy(t, modifyURL(t, text, user, ""))
 	store := storagetest.Open(t, proxied)
 
@@ -265,7 +268,7 @@ func TestLookUpGetsAConnectionWhileReadsHaveAllOthers(t *testing.T) {
 		conn.Release()
 	}
 
-	storagetest.Exec(t, storagetest.Conn(t, text), "ALTER ROLE "+user+" CONNECTION LIMIT 4")
+	storagetest.Exec(t, storagetest.Conn(t, text), "ALTER ROLE "+pgx.Identifier{user}.Sanitize()+" CONNECTION LIMIT 4")
 	proxy.Arm(pgproxy.DropCommitReplyAfter())
 	require.True(t, storagetest.Write(t, store, "cat", "ann", storage.Like).Changed)
 }

@@ -69,7 +69,6 @@ func TestRightsWarningsComeWithWorkingStatements(t *testing.T) {
 	t.Parallel()
 
 	// The node gets its rights from a group. Neither that group nor the follower's user is a foreign role.
-	const grantAll = "GRANT USAGE ON SCHEMA likewise TO $ROLE; GRANT ALL ON ALL TABLES IN SCHEMA likewise TO $ROLE WITH GRANT OPTION"
 	at := storagetest.URL(t)
 	group := pgx.Identifier{createTestRole(t, at, grantAll)}.Sanitize()
 	node := createTestRole(t, at, "GRANT "+group+" TO $ROLE")
