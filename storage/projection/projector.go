@@ -103,7 +103,7 @@ func (p *Projector) Run(ctx context.Context) {
 // cost low, it polls rarely, and on CockroachDB reads this region's replicas. So after an operator turns on
 // asynchronous counting, counts are stale until a poll notices. Clients can tell that from the counts' as-of time.
 func (p *Projector) awaitAsyncSlot(ctx context.Context) {
-	for ctx.Err() == nil {
+	for p.store.Heartbeat.AwaitActive(ctx) {
 		async, err := sqldb.Collect(ctx, p.store.Snapshot, pgx.RowToStructByPos[backlog], "projection_read_backlogs", storage.AllSlots(), 0)
 		if err != nil || len(async) > 0 {
 			return // if the error persists, Run's next query gets it too, and logs it

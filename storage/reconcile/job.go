@@ -79,10 +79,10 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 	}
 }
 
-// Run finds and repairs wrong counts until ctx ends.
+// Run finds and repairs wrong counts until ctx ends. It pauses while the node is idle.
 func (j *Job) Run(ctx context.Context) {
 	repeat := func(pass func(context.Context) error, pause time.Duration) {
-		for storage.Sleep(ctx, pause) {
+		for storage.Sleep(ctx, pause) && j.reconciler.Store.Heartbeat.AwaitActive(ctx) {
 			j.reportFailure(ctx, j.reconciler.Store.RecordPoll(pass(ctx)))
 		}
 	}
@@ -156,6 +156,8 @@ func (j *Job) checkAll(ctx context.Context) error {
 // check recounts one video and repairs its counts. It only logs an error, so that the next videos are
 // still checked.
 func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
+	r.Store.Heartbeat.AwaitActive(ctx) // a pass can take hours
+
 	report, err := r.Reconcile(ctx, video)
 	if errors.Is(err, errLarge) {
 		j.large.Store(video, nil)

@@ -86,6 +86,8 @@ type Sweeper struct {
 	cfg    Config
 	tables []table
 
+	caughtUp bool // the last pass found no overdue row in the tables, so the metrics show no lag
+
 	rows, age, lag *prometheus.GaugeVec
 	deleted        *prometheus.CounterVec
 	failures       prometheus.Counter
@@ -153,19 +155,35 @@ func (s *Sweeper) Run(ctx context.Context) {
 		if !more {
 			storage.Sleep(ctx, interval)
 		}
+		if s.caughtUp && err == nil {
+			s.awaitExpiry(ctx)
+		}
+	}
+}
+
+// awaitExpiry waits while the node is idle and no row has expired. After an error, it returns at once.
+func (s *Sweeper) awaitExpiry(ctx context.Context) {
+	for s.store.Heartbeat.Idle() {
+		left, err := sqldb.Collect(ctx, s.store.Snapshot, pgx.RowTo[time.Duration],
+			"retention_next_expiry", s.cfg.Changes.Seconds(), s.cfg.Tombstones.Seconds())
+		if err != nil || left[0] <= 0 {
+			return
+		}
+
+		s.store.Heartbeat.SleepWhileIdle(ctx, left[0])
 	}
 }
 
 // pass deletes expired rows from each table. It reports whether expired rows are left.
 func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
-	idle := true
+	s.caughtUp = true
 	for _, t := range s.tables {
 		slots, err := s.findOverdue(ctx, t)
 		if err != nil {
 			failed = cmp.Or(failed, err)
 			continue
 		}
-		idle = idle && len(slots) == 0
+		s.caughtUp = s.caughtUp && len(slots) == 0
 
 		left, err := s.sweepSlots(ctx, t, slots)
 		more = more || len(left) > 0
@@ -176,7 +194,7 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 		failed = cmp.Or(failed, s.sweepShards(ctx))
 	}
 
-	if idle {
+	if s.caughtUp {
 		return false, s.store.RecordPoll(failed)
 	}
 	return more, failed

@@ -280,3 +280,21 @@ func TestSweeperNeedsOnlyTheWriteRole(t *testing.T) {
 	require.Zero(t, db.shardsAfterSweep(t))
 	require.Zero(t, db.count(t))
 }
+
+// An idle node's sweeper sleeps until the next expiry. Each step makes another kind of row expire first.
+func TestNextExpiryCoversEachKindOfRow(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "a node on CockroachDB is never idle")
+	db := newDatabase(t, time.Hour)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+
+	for days, column := range []string{
+		"changes SET changed_at", "reactions SET updated_at", "idempotency SET expires_at", "counter_shards SET updated_at",
+	} {
+		storagetest.Exec(t, db.conn, "UPDATE "+column+" = now() - make_interval(days => $1)", days+1)
+
+		left, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[time.Duration], "retention_next_expiry", 3600, 3600)
+		require.NoError(t, err)
+		require.InDelta(t, -24*(days+1), left[0].Hours(), 3, column)
+	}
+}

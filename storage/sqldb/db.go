@@ -170,6 +170,8 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 
 		switch p.kind {
 		case poolHeartbeat: // no limit: other logins must not delay the heartbeat
+			// A ping would double the statements of an idle node.
+			o.shouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 		case PoolFollower, poolProbe: // separate limit: a hanging standby must not delay logins to the primary
 			o.logins = followerLogins
 		default:
@@ -195,10 +197,11 @@ func (db *DB) openPools(ctx context.Context, cfg Config) error {
 // addLoops creates the heartbeat, and the other background loops that the dialect needs.
 func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 	db.Heartbeat = newHeartbeat(db.sendHeartbeat, db.clock, &MinAsOf{}, cfg)
+	db.Heartbeat.readIdleState = db.readIdleState
 	db.Loops = append(db.Loops, db.Heartbeat.run)
 
 	if d.Name == PostgreSQL {
-		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, snapshotInterval, cfg.Registerer).Run)
+		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, snapshotInterval, db.Heartbeat.Idle, cfg.Registerer).Run)
 	} else {
 		_, _ = db.readTableID(ctx, db.Writes) // fails before the first migration; the heartbeat tries again
 	}
@@ -325,6 +328,8 @@ type poolOptions struct {
 	credentials *credentials
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
+	// shouldPing, if not nil, decides whether the pool checks a connection before its use.
+	shouldPing func(context.Context, pgxpool.ShouldPingParams) bool
 	// lastPrimary, if not nil, names the host to try first.
 	lastPrimary *lastPrimary
 	// logins, if not nil, is a semaphore that limits concurrent logins.
@@ -372,6 +377,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgsession.Pool, 
 	}
 	cfg.BeforeConnect = o.prepare
 	cfg.PrepareConn = neverTimedOut
+	cfg.ShouldPing = o.shouldPing
 	cfg.PingTimeout = o.timeouts.Ping
 	cfg.MaxConnLifetime = connLifetime
 	cfg.MaxConnLifetimeJitter = connLifetime / 5

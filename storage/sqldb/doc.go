@@ -9,6 +9,7 @@
 //	connect.go     why a connection failed, in words for an operator
 //	identity.go    notices that the database was restarted or restored
 //	heartbeat.go   whether the primary is up
+//	idle.go        pauses the heartbeat and the jobs of a single node without writes
 //	placement.go   in which region CockroachDB stores each slot's rows
 //	tx.go          transactions of background jobs
 //	rights.go      the rights of each database role

@@ -35,6 +35,13 @@ type Heartbeat struct {
 	status atomic.Pointer[primaryStatus]
 
 	clockBehind bool // the primary's clock was behind the heartbeat row; only run uses it
+
+	// IdleAfter is the time without writes after which the node becomes idle. 0 means never. Set it before the heartbeat
+	// runs, and only on PostgreSQL without a follower, because a follower's as-of comes from the heartbeat row.
+	IdleAfter     time.Duration
+	readIdleState func(context.Context) string
+	paused, woken atomic.Bool
+	activeAt      time.Time // when run last noticed a call of Wake; only run uses it
 }
 
 // primaryStatus is the primary's health. The heartbeat replaces it as a whole.
@@ -75,6 +82,7 @@ func newHeartbeat(query func(context.Context) (heartbeatReading, error), clock *
 	}
 
 	h.markUp() // Open has just reached the primary
+	h.Wake()
 	return h
 }
 
@@ -117,8 +125,10 @@ func (h *Heartbeat) run(ctx context.Context) {
 			h.markUp()
 		case err != nil:
 			h.recordFailure(err)
+			h.Wake() // the jobs check the database after its recovery
 		default:
 			h.recordSuccess(reading)
+			h.pauseIfIdle(ctx)
 		}
 
 		storage.SleepJitter(ctx, heartbeatInterval*9/10, heartbeatInterval*11/10)
@@ -184,7 +194,7 @@ func (h *Heartbeat) recordSuccess(reading heartbeatReading) {
 const OutageGracePeriod = time.Second
 
 // Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
-// it is up. The heartbeat checks the primary several times a second.
+// it is up. Unless the node is idle, the heartbeat checks the primary several times a second.
 func (db *DB) Outage() time.Duration {
 	downtime, _ := db.Heartbeat.Outage() // the heartbeat has logged the cause
 	return downtime

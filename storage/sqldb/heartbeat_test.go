@@ -3,6 +3,7 @@ package sqldb
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -75,6 +76,11 @@ func startHeartbeat(t *testing.T) heartbeatFixture {
 	db := &fakePrimary{}
 	p := newHeartbeat(nil, &storage.Clock{}, &MinAsOf{}, Config{Timeouts: DefaultTimeouts(), Log: zap.New(core), Registerer: prometheus.NewRegistry()})
 	p.query = db.query
+	p.IdleAfter = time.Hour
+	p.readIdleState = func(ctx context.Context) string {
+		_, err := db.query(ctx)
+		return fmt.Sprint(err)
+	}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
@@ -141,6 +147,17 @@ func TestHeartbeatLoop(t *testing.T) {
 		elapse(time.Second)
 		_, lastErr = p.Outage()
 		require.NoError(t, lastErr)
+	})
+
+	bubble("checks rarely while idle, and still reports an outage", func(t *testing.T, p heartbeatFixture) {
+		elapse(p.IdleAfter)
+		before := p.primary.queryCount()
+		elapse(time.Minute)
+		require.InDelta(t, before+30, p.primary.queryCount(), 3)
+
+		p.primary.configure(0, errors.New("connection refused"))
+		elapse(3 * time.Second)
+		require.Error(t, p.Err())
 	})
 
 	bubble("retries without logging while the schema is missing", func(t *testing.T, p heartbeatFixture) {

@@ -20,7 +20,7 @@ import (
 func offPath() []string {
 	return []string{
 		"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "rights_warnings",
-		"read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up",
+		"read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up", "read_idle_state",
 	}
 }
 

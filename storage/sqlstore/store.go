@@ -209,6 +209,8 @@ func (s *Store) Run(ctx, finish context.Context) error {
 // Set brings one (video, user) to the desired reaction, in a transaction that other writes may share.
 // After ErrOutcomeUnknown, the write may have been applied. After any other error, it was not applied.
 func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	s.DB.Heartbeat.Wake()
+
 	result, err := s.committer.Set(ctx, set)
 	if err != nil {
 		return storage.Result{}, fmt.Errorf("set reaction to %q: %w", set.Video, err)
@@ -218,5 +220,6 @@ func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error
 
 // SetAll is Set for many writes, with one reply for each write. It costs less than a goroutine per write.
 func (s *Store) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply {
+	s.DB.Heartbeat.Wake()
 	return s.committer.SetAll(ctx, sets...)
 }

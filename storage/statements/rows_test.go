@@ -144,6 +144,7 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 		// Slots/2 allows for rounding: EXPLAIN reports a rounded average of rows per loop, and a recount loops once
 		// per slot.
 		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep+storage.Slots/2),
+		"all_shards", size("SELECT count(*) FROM counter_shards", writesPerStep),
 		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
 	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })
@@ -295,6 +296,8 @@ func (db bigDatabase) sendRareStatements() {
 	db.send("find_free_heads", []int64{0, 1})
 	db.send("follow_many_counter_shards", []string{"hot", "video-1"}, db.store.Identity())
 	db.runUntil(func(context.Context) {}, "beat_heartbeat")
+	db.send("read_idle_state")
+	db.send("retention_next_expiry", 1, 1)
 	db.send("follow_position")
 	db.send("follow_page_reactions", []int64{0}, []string{"hot"}, []string{"user-0-2"}, db.store.Identity())
 	db.send("follow_reactions_with_counts", []int64{0}, []string{"hot"}, []string{"user-0-2"}, 100, db.store.Identity())

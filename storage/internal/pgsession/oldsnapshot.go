@@ -11,7 +11,7 @@ import (
 
 // OldestSnapshotSQL returns the oldest backend_xmin of this database's sessions and of standbys. It avoids
 // xact_start, which would need the role pg_read_all_stats. It ignores VACUUM, whose snapshot retains no dead rows. A
-// result that stays the same means that a snapshot is being held. An idle database causes no false alarm, because
+// result that stays the same means that a snapshot is being held. A database without clients causes no false alarm, because
 // the nodes' periodic heartbeat writes keep advancing the transaction id.
 //
 //go:embed oldest_xmin.sql
@@ -23,18 +23,20 @@ var OldestSnapshotSQL string
 type SnapshotWatcher struct {
 	pool     *Pool
 	interval time.Duration
+	idle     func() bool
 	age      prometheus.Gauge
 }
 
 // NewSnapshotWatcher returns a SnapshotWatcher and registers its snapshot age metric. pool must connect to the primary.
-func NewSnapshotWatcher(pool *Pool, interval time.Duration, registerer prometheus.Registerer) *SnapshotWatcher {
+// The metric is 0 while idle returns true, because an idle node leaves no dead rows.
+func NewSnapshotWatcher(pool *Pool, interval time.Duration, idle func() bool, registerer prometheus.Registerer) *SnapshotWatcher {
 	age := promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
 		Name: "likewise_storage_oldest_snapshot_seconds",
 		Help: "For how long this node has seen the same oldest backend_xmin on the primary. " +
 			"High means that an open transaction keeps dead rows, and writes slow down.",
 	})
 
-	return &SnapshotWatcher{pool: pool, interval: interval, age: age}
+	return &SnapshotWatcher{pool: pool, interval: interval, idle: idle, age: age}
 }
 
 // Run updates the snapshot age metric periodically until ctx ends. A failed query leaves the
@@ -48,6 +50,12 @@ func (w *SnapshotWatcher) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(w.interval):
+		}
+
+		if w.idle() {
+			oldest = ""
+			w.age.Set(0)
+			continue
 		}
 
 		xmin, err := w.sample(ctx)

@@ -58,4 +58,5 @@ type Serve struct {
 
 	ReconcileRate    int           `default:"20" zero:"" max:"10000" placeholder:"N" group:"Background jobs:" help:"Check and repair the counts of this many videos a second; 2,500 reactions count as one more video. 0 turns it off."`
 	DeletedRetention time.Duration `default:"168h" zero:"" placeholder:"DURATION" group:"Background jobs:" help:"Remove a deleted video's reactions after this time. 0 turns it off."`
+	IdleAfter        time.Duration `default:"50s" zero:"" placeholder:"DURATION" group:"Background jobs:" help:"Pause the heartbeat and the jobs after this time without writes, on a single PostgreSQL node without a follower. 0 turns it off."`
 }

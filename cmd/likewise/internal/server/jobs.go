@@ -15,7 +15,8 @@ import (
 
 // newJobs creates the node's background jobs and registers their metrics. Each job runs until its context ends.
 func (n *node) newJobs() []func(context.Context) {
-	runsErasures := func() bool { return slices.Contains(n.homeSlots(), 0) } // true on one node of the cluster
+	// One node of the cluster runs the erasures. An incomplete erasure wakes an idle node.
+	runsErasures := func() bool { return !n.store.DB.Heartbeat.Idle() && slices.Contains(n.homeSlots(), 0) }
 	jobs := []func(context.Context){
 		projection.New(n.store.DB, n.homeSlots, n.log, n.registry).Run,
 		erasure.NewJob(n.eraser(), runsErasures, n.log, n.log.Named(regions.AuditLogger), n.registry).Run,

@@ -152,6 +152,10 @@ func (n *node) openSingle(ctx context.Context) error {
 			"correct --region or --database-url, or add --join", regionList(topology), self.Region)
 	}
 
+	if n.store.DB.FollowerPool == nil { // CockroachDB always has a follower
+		n.store.DB.Heartbeat.IdleAfter = n.cfg.IdleAfter
+	}
+
 	n.routes, err = membership.NewSingle(membership.SingleConfig{
 		Self:       self,
 		Topology:   n.readTopology,
@@ -256,6 +260,9 @@ func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error
 }
 
 func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
+	if n.store.DB.Heartbeat.Idle() { // a new topology wakes the node
+		return n.routes.Map().Topology(), nil
+	}
 	return cli.ReadTopology(ctx, n.store)
 }
 
