@@ -50,7 +50,7 @@ type routes interface {
 }
 
 // runNode runs a node until ctx ends. It calls onServing when the node has begun to serve.
-func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func()) error {
+func runNode(ctx context.Context, cfg *Serve, log *zap.Logger, onServing func(net.Addr)) error {
 	if cfg.Region == "" {
 		region, err := storedRegion(ctx, cfg.Store)
 		if err != nil {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ const warmUpTimeout = 3 * time.Second
 // run serves until ctx ends or a part of the node fails. After ctx ends, the node waits for --drain-delay. Then it has
 // --drain-timeout to leave the cluster, finish calls in flight and commit accepted writes. The server stops first,
 // then the store, then gossip.
-func (n *node) run(ctx context.Context, onServing func()) error {
+func (n *node) run(ctx context.Context, onServing func(net.Addr)) error {
 	detached := context.WithoutCancel(ctx)
 	storeCtx, stopStore := context.WithCancel(detached)
 	defer stopStore()
@@ -84,7 +85,7 @@ func (n *node) warmUp(ctx context.Context) {
 }
 
 // announce waits until opened is closed. Then it marks the node as ready in gossip, and logs the line "serving".
-func (n *node) announce(ctx context.Context, opened <-chan struct{}, onServing func()) {
+func (n *node) announce(ctx context.Context, opened <-chan struct{}, onServing func(net.Addr)) {
 	select {
 	case <-opened:
 	case <-ctx.Done():
@@ -107,7 +108,7 @@ func (n *node) announce(ctx context.Context, opened <-chan struct{}, onServing f
 	}
 
 	n.log.Info("serving", fields...)
-	onServing()
+	onServing(n.apiListener.Addr())
 }
 
 // withDrainDelay returns a context that ends --drain-delay after ctx. Health checks fail during the delay. The caller

@@ -5,6 +5,7 @@ package server
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,7 +62,14 @@ func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) 
 		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
 	}
 
-	err := c.withDatabase(ctx, log, func() error { return runNode(ctx, c, log, buffer.flush) })
+	onServing := func(listener net.Addr) {
+		buffer.flush()
+		if c.single() {
+			c.printWelcome(std.Out, listener)
+		}
+	}
+
+	err := c.withDatabase(ctx, log, func() error { return runNode(ctx, c, log, onServing) })
 	if err != nil {
 		return c.explain(err)
 	}
