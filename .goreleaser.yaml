@@ -41,10 +41,13 @@ nfpms:
       - {src: bin/prepared/completions/likewise.zsh, dst: /usr/share/zsh/vendor-completions/_likewise}
       - {src: bin/prepared/completions/likewise.fish, dst: /usr/share/fish/vendor_completions.d/likewise.fish}
       - {src: deploy/debian/likewise.service, dst: /usr/lib/systemd/system/likewise.service, file_info: {mode: 0644}}
-      - {src: deploy/debian/likewise.env, dst: /usr/share/likewise/likewise.env, file_info: {mode: 0644}}
-      - {src: deploy/debian/install-certificate, dst: /usr/share/likewise/install-certificate, file_info: {mode: 0755}}
+      - {src: deploy/debian/likewise-backup.service, dst: /usr/lib/systemd/system/likewise-backup.service, file_info: {mode: 0644}}
+      - {src: deploy/debian/likewise-backup.timer, dst: /usr/lib/systemd/system/likewise-backup.timer, file_info: {mode: 0644}}
+      - {src: deploy/debian/likewise.env, dst: /etc/likewise/likewise.env, type: config, file_info: {mode: 0600}}
+      - {src: deploy/debian/backup, dst: /usr/share/likewise/backup, file_info: {mode: 0755}}
       - {src: deploy/debian/likewise-admin, dst: /usr/sbin/likewise-admin, file_info: {mode: 0755}}
     dependencies: [adduser, ca-certificates]
+    recommends: [postgresql-client] # for the backups
     suggests: [postgresql]
     scripts:
       postinstall: deploy/debian/postinst
