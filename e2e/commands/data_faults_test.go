@@ -71,6 +71,10 @@ func TestDataKeepsAcknowledgedLikesAfterKills(t *testing.T) {
 	}
 	require.Equal(t, statusOK, n.stop())
 
+	// A crash during PostgreSQL's start can leave empty lock files.
+	require.NoError(t, os.WriteFile(dir+"/postgres/postmaster.pid", nil, 0o600))
+	require.NoError(t, os.WriteFile(dir+"/socket/.s.PGSQL.5432.lock", nil, 0o600))
+
 	// The commands now start PostgreSQL themselves.
 	requireOutput(t, statusOK, "database only", "verify", "--all", "--data", dir)
 	_, exported, _ := invoke(t, "export", "--data", dir)
@@ -86,6 +90,9 @@ func TestDataKeepsAcknowledgedLikesAfterKills(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(dir+"/postgres/PG_VERSION", []byte("11"), 0o600))
 	requireOutput(t, statusFailed, "made by PostgreSQL 11.*install", serve...)
+
+	require.NoError(t, os.RemoveAll(dir+"/postgres"))
+	requireOutput(t, statusFailed, "the database is missing", serve...)
 }
 
 func requirePrivateDatabase(t *testing.T, dir string) {

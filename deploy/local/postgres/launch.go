@@ -80,6 +80,10 @@ func (s *Server) run(ctx context.Context) (version string, err error) {
 	}
 	defer log.Close()
 
+	if s.options.privateDir != "" {
+		s.removeStaleLocks()
+	}
+
 	child, err := process.Start(process.Spec{
 		Path:         s.programs.path("postgres"),
 		Args:         s.arguments(),
@@ -158,7 +162,8 @@ func (s *Server) arguments() []string {
 
 // environment returns the environment for PostgreSQL's programs. It omits the caller's
 // PG variables, which would change the programs' behavior, and selects English messages.
+// It also omits Likewise's variables, because PostgreSQL's account must not read the node's secrets.
 func environment() []string {
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PG") })
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PG") || strings.HasPrefix(v, "LIKEWISE_") })
 	return append(env, "LC_ALL=C")
 }

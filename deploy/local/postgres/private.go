@@ -155,6 +155,17 @@ func (s *Server) launchPrivate(ctx context.Context) error {
 	return nil
 }
 
+// removeStaleLocks removes the lock files that would prevent every start after a crash. PostgreSQL reports a file that stays.
+// A crash during a start can leave postmaster.pid empty. The socket's lock is redundant: PostgreSQL checks postmaster.pid first.
+func (s *Server) removeStaleLocks() {
+	pidFile := filepath.Join(s.data.path, "postmaster.pid")
+	if info, err := os.Stat(pidFile); err == nil && info.Size() == 0 {
+		_ = os.Remove(pidFile)
+	}
+
+	_ = os.Remove(filepath.Join(s.options.privateDir, socketFolder, ".s.PGSQL.5432.lock"))
+}
+
 // stalePidVariable returns a variable that makes PostgreSQL ignore the process ID of a killed postmaster. That ID may
 // belong to a zombie, or to another process after a reboot. Removing postmaster.pid instead would be unsafe: PostgreSQL
 // also uses that file to check that no process of the old server is still attached to the shared memory.

@@ -74,8 +74,8 @@ func (d DataDir) Lock() (*os.File, error) {
 // before the first start, so that a stray file cannot prevent a restart.
 func (d DataDir) check() error {
 	var stat syscall.Stat_t
-	if syscall.Stat(string(d), &stat) != nil || int(stat.Uid) != os.Geteuid() || stat.Mode&0o002 != 0 {
-		return fmt.Errorf("another user can change %s: run the command as the folder's owner, or use chown and chmod o-w", d)
+	if syscall.Stat(string(d), &stat) != nil || int(stat.Uid) != os.Geteuid() || stat.Mode&0o022 != 0 {
+		return fmt.Errorf("another user can change %s: run the command as the folder's owner, or use chown and chmod go-w", d)
 	}
 	if _, err := os.Stat(d.Path(nodeFile)); err == nil {
 		return nil
@@ -89,6 +89,22 @@ func (d DataDir) check() error {
 		}
 	}
 	return err
+}
+
+// CheckOwnDatabase returns an error if the folder's last node kept its data in another database than the folder now has.
+// A node would otherwise serve an empty or outdated database, whose backups would replace the good backups.
+func (d DataDir) CheckOwnDatabase() error {
+	last, _ := d.lastDeployment() // empty before the first start
+	_, err := os.Stat(d.Path(postgres.ClusterFolder))
+
+	switch {
+	case last.DatabaseURL != "":
+		return fmt.Errorf("the last node used --database-url: set it again, or delete %s to start without that data", d.Path(nodeFile))
+	case last.PID != 0 && err != nil:
+		return fmt.Errorf("the database is missing (%w): put it back, or delete %s to start without that data", err, d.Path(nodeFile))
+	default:
+		return nil
+	}
 }
 
 // secret returns the token secret, or "" if the folder has none.

@@ -36,6 +36,10 @@ func (c *Serve) withDatabase(ctx context.Context, log *zap.Logger, serve func() 
 		return serve()
 	}
 
+	if err := c.Data.CheckOwnDatabase(); err != nil {
+		return cli.WrapFlag("data", err)
+	}
+
 	stop, err := postgres.StartPrivate(ctx, string(c.Data), func(err error) {
 		log.Error("PostgreSQL has exited: restarting it", zap.Error(err))
 	})
