@@ -79,6 +79,7 @@ func TestRightsWarningsComeWithWorkingStatements(t *testing.T) {
 	for _, change := range []string{
 		grantAll,
 		"GRANT DELETE ON reactions TO PUBLIC",
+		"REVOKE ALL ON likewise_versions FROM " + group + "; GRANT UPDATE ON likewise_versions TO PUBLIC",
 		"GRANT SELECT (user_id) ON changes, idempotency, erasures TO $ROLE",
 		"GRANT " + group + " TO $ROLE",
 		"SET ROLE " + group + "; GRANT SELECT ON likewise.likewise_merges TO $ROLE; RESET ROLE",
@@ -95,6 +96,7 @@ func TestRightsWarningsComeWithWorkingStatements(t *testing.T) {
 		warnings, err = store.DB.RightsWarnings(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, warnings, statement)
+		require.NoError(t, store.Schema.CheckVersion(t.Context()), statement)
 	}
 }
 

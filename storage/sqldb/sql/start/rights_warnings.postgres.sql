@@ -4,12 +4,16 @@
 -- Regions accessed: none.
 WITH RECURSIVE tables AS (
     SELECT oid, '{{.Schema}}' || relname AS name, relowner, relacl FROM pg_catalog.pg_class
-     WHERE relnamespace = to_regnamespace('"{{.SchemaName}}"') AND relname = ANY ($1::TEXT[])),
-grants AS (
-    SELECT t.name, t.relowner, a.grantor, a.grantee FROM tables AS t, aclexplode(t.relacl) AS a
+     WHERE relnamespace = to_regnamespace('"{{.SchemaName}}"') AND (relname = ANY ($1::TEXT[]) OR oid = to_regclass('{{.Schema}}likewise_versions'))),
+all_grants AS (
+    SELECT t.name, t.relowner, a.grantor, a.grantee, a.privilege_type FROM tables AS t, aclexplode(t.relacl) AS a
      UNION
-    SELECT t.name, t.relowner, a.grantor, a.grantee FROM tables AS t, pg_catalog.pg_attribute AS c, aclexplode(c.attacl) AS a
+    SELECT t.name, t.relowner, a.grantor, a.grantee, a.privilege_type FROM tables AS t, pg_catalog.pg_attribute AS c, aclexplode(c.attacl) AS a
      WHERE c.attrelid = t.oid AND NOT c.attisdropped),
+-- Every role may read the version. A role that can change the version can keep nodes from starting.
+grants AS (
+    SELECT DISTINCT name, relowner, grantor, grantee FROM all_grants
+     WHERE name <> '{{.Schema}}likewise_versions' OR privilege_type <> 'SELECT'),
 -- The node's users, and the groups from which these users may get their rights. A user with the owner's rights needs no group.
 node_roles AS (
     SELECT g.oid FROM pg_catalog.pg_roles AS u, pg_catalog.pg_roles AS g
@@ -37,7 +41,9 @@ foreign_grants AS (
 revokes AS (
     -- The owner can undo another role's grant only by revoking that role's grant option.
     SELECT holder, CASE WHEN delegate IS NULL THEN format('REVOKE ALL ON %s FROM %s CASCADE;', names, holder)
-                        ELSE format('REVOKE GRANT OPTION FOR ALL ON %s FROM %s CASCADE;', names, delegate) END AS statement
+                        ELSE format('REVOKE GRANT OPTION FOR ALL ON %s FROM %s CASCADE;', names, delegate) END
+                   || CASE WHEN holder = 'PUBLIC' AND names LIKE '%{{.Schema}}likewise_versions%'
+                           THEN ' GRANT SELECT ON {{.Schema}}likewise_versions TO PUBLIC;' ELSE '' END AS statement
       FROM foreign_grants
      UNION ALL
     -- Since PostgreSQL 16, a REVOKE removes the membership of one grantor only.
