@@ -78,7 +78,12 @@ func main() {
 		debug.SetGCPercent(300) // saves CPU; a node lowers the value while clients hold much memory
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) //nolint:forbidigo // the root
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the process must outlive its terminal
+		signals = append(signals, syscall.SIGHUP)
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), signals...) //nolint:forbidigo // the root
 	// The first signal cancels ctx. The second signal kills the process.
 	context.AfterFunc(ctx, stop)
 
