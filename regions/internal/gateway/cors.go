@@ -34,11 +34,13 @@ func allowOrigins(origins Origins, log *zap.Logger, next http.Handler) http.Hand
 	}
 
 	refused := &originLog{log: log, logged: map[string]bool{}}
+	sameOrigin := http.NewCrossOriginProtection()
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Log a refused origin only for OPTIONS and GET. With other methods, a browser sends the Origin header even
-		// from this node's own pages, so the log would wrongly report the node's own origin as refused.
+		// With methods other than OPTIONS and GET, a browser sends the Origin header even from this node's own pages.
+		// sameOrigin recognizes these pages, so that the log does not report the node's own origin as refused.
 		origin := r.Header.Get("Origin")
-		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
+		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet || sameOrigin.Check(r) != nil)
 
 		next.ServeHTTP(w, r)
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 const siteOrigin = "https://app.example"
@@ -40,6 +42,18 @@ func TestCORSAllowsListedOrigin(t *testing.T) {
 		for _, name := range []string{"likewise-request-id", "etag", "retry-after", "grpc-status", "grpc-message"} {
 			require.Contains(t, strings.ToLower(got.header.Get("Access-Control-Expose-Headers")), name)
 		}
+	}
+}
+
+// A visitor's first click sends this POST without a preflight request.
+func TestCORSLogsOriginOfRefusedVisitor(t *testing.T) {
+	t.Parallel()
+	core, logs := observer.New(zap.InfoLevel)
+	g := newTestGateway(func(cfg *Config) { cfg.Log = zap.New(core) })
+
+	for want, site := range []string{"same-origin", "cross-site"} {
+		g.do(request{method: http.MethodPost, target: visitorsPath, header: headers{"Origin": siteOrigin, "Sec-Fetch-Site": site}})
+		require.Equal(t, want, logs.FilterMessageSnippet("--cors-origins").Len(), site)
 	}
 }
 
