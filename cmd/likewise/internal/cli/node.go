@@ -221,7 +221,7 @@ func (n *Node) explainNoReply(err error) error {
 		return FlagErrorf("addr", "%s does not answer within %s: is it up?", n.URL, CallTimeout)
 	default:
 		return FlagErrorf("addr", `no node answers at %s: start one with "likewise serve" or "likewise demo", `+
-			`or correct the address and its scheme (%w)`, n.URL, err)
+			`name its folder with --data, or correct the address and its scheme (%w)`, n.URL, err)
 	}
 }
 

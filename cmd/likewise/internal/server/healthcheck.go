@@ -61,7 +61,7 @@ func (c *Healthcheck) check(ctx context.Context) error {
 
 	resp, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("no node answers: start the node, or correct --listen (%w)", err)
+		return fmt.Errorf("no node answers: start the node, or give its --listen and --domain (%w)", err)
 	}
 	defer resp.Body.Close()
 
