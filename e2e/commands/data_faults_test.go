@@ -5,11 +5,9 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -22,6 +20,7 @@ import (
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
 )
 
 // R30
@@ -113,8 +112,7 @@ func requirePrivateDatabase(t *testing.T, dir string) {
 // startWrites likes a video as new users, and records each user whose like was acknowledged. It returns after 100 likes.
 func startWrites(t *testing.T, n *running, video string, acknowledged *sync.Map) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	client := apiclient.HTTP1(t)
-	url := "http://" + n.addr + "/v1/videos/" + video + "/reaction"
+	client := apiclient.REST(t)
 
 	var writers sync.WaitGroup
 	var users, likes atomic.Int64
@@ -123,16 +121,10 @@ func startWrites(t *testing.T, n *running, video string, acknowledged *sync.Map)
 			for ctx.Err() == nil {
 				user := fmt.Sprint(video, "-", users.Add(1))
 				token, _ := devToken(user) // without a token, no like is acknowledged
-				req, _ := http.NewRequestWithContext(ctx, http.MethodPut, url, strings.NewReader(`{"reaction":"LIKE"}`))
-				req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+				like := &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE}
 
-				resp, err := client.Do(req)
-				if err != nil {
-					continue
-				}
-				resp.Body.Close()
-
-				if resp.StatusCode == http.StatusOK {
+				_, err := client.Send(ctx, apiclient.At(n.addr), apiclient.NewRequest(token, like))
+				if err == nil {
 					acknowledged.Store(user, true)
 					likes.Add(1)
 				}

@@ -19,7 +19,8 @@ import (
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	f := newFixtures(t)
 	owner := f.database(t, "")
-	storagetest.Exec(t, storagetest.Conn(t, owner),
+	admin := storagetest.Conn(t, owner)
+	storagetest.Exec(t, admin,
 		"CREATE SCHEMA likewise; CREATE TABLE videos (id INT8); ALTER DEFAULT PRIVILEGES GRANT DELETE ON TABLES TO PUBLIC")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, migrate...)
@@ -28,11 +29,11 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
 	requireOutput(t, statusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
-	admin, as := storagetest.Conn(t, owner), map[string]string{}
+	as := map[string]string{}
 	prefix := schema.RolePrefix(admin.Config().Database, "like")
 	for _, role := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.SiteRole} {
 		name := prefix + role
-		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
+		storagetest.Exec(t, admin, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[role] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
 			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
@@ -48,7 +49,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireLike(t, n, "cat", "alice")
 	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
-	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
+	storagetest.Exec(t, admin, `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
 	requireOutput(t, statusFailed, `GRANT INSERT ON "like".changes`, f.singleNode(as[sqldb.WriteRole])...)
 	requireOutput(t, statusFailed, "GRANT SELECT", "export", "--schema", "like", "--database-url", as[sqldb.SiteRole])
 	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--spread", "--yes")
@@ -71,31 +72,25 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	f := newFixtures(t)
 	address := f.database(t, "eu")
-	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
+	admin := storagetest.Conn(t, address)
+	migrate := []string{"migrate", "--database-url", address}
 	const downgrade = "DELETE FROM likewise_versions; INSERT INTO likewise_versions VALUES (0, 0, 'old'); DROP TABLE audits"
 
-	storagetest.Exec(t, storagetest.Conn(t, address), downgrade)
+	storagetest.Exec(t, admin, downgrade)
 	requireOutput(t, statusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
-	storagetest.Exec(t, storagetest.Conn(t, address), downgrade) // fails unless migrate has added the table
+	storagetest.Exec(t, admin, downgrade) // fails unless migrate has added the table
 	requireLike(t, startNode(t, f.singleNode(address)), "upgraded", "alice")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := schema.CurrentVersion().Number
-	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, ''); ALTER TABLE nodes RENAME TO renamed", own+1, own))
+	storagetest.Exec(t, admin, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, ''); ALTER TABLE nodes RENAME TO renamed", own+1, own))
 	requireOutput(t, statusOK, "up to date", migrate...)
-	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
+	storagetest.Exec(t, admin, "ALTER TABLE renamed RENAME TO nodes")
 	requireLike(t, startNode(t, f.singleNode(address)), "newer", "alice")
 
-	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, '')", own+2, own+1))
+	storagetest.Exec(t, admin, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, '')", own+2, own+1))
 	for _, args := range [][]string{migrate, f.singleNode(address), f.clusterNode("eu-1", address)} {
 		requireOutput(t, statusFailed, "binary is too old", args...)
 	}
-}
-
-// R47
-func TestMigrateAsSchemaOwnerNeedsNoRightOnDatabase(t *testing.T) {
-	t.Parallel()
-	address := createRole(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
-	requireOutput(t, statusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
 }

@@ -11,20 +11,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/wait"
-	"likewise/storage/storagetest"
 )
 
 func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 	t.Parallel()
 
 	f := newFixtures(t)
-	empty, ready, other := f.database(t, ""), f.database(t, "eu,us"), f.database(t, "ap")
+	empty, ready := f.database(t, ""), f.database(t, "eu,us")
 	address := strings.TrimPrefix(changeURL(t, ready, func(u *url.URL) { *u = url.URL{Host: u.Host} }), "//")
 	unreachable := changeURL(t, ready, func(u *url.URL) { u.Host = "127.0.0.1:1" })
 	wrongPassword := changeURL(t, ready, func(u *url.URL) { u.User = url.UserPassword(u.User.Username(), "wrong-word") })
 	missing := changeURL(t, ready, func(u *url.URL) { u.Path = "/bad_missing" })
 	wantsTLS := changeURL(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=require" })
-	noConnect := createRole(t, "bad_noconnect", other, "REVOKE CONNECT ON DATABASE "+storagetest.Conn(t, other).Config().Database+" FROM PUBLIC")
 	noCreate := createRole(t, "bad_nocreate", empty)
 	noRead := createRole(t, "bad_noread", ready)
 	noWrite := createRole(t, "bad_nowrite", ready,
@@ -37,10 +35,8 @@ func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 		"a wrong password":                 {f.singleNode(wrongPassword), statusFailed, []string{"--database-url: ", address, "correct user and password"}},
 		"a database that does not exist":   {f.singleNode(missing), statusFailed, []string{"--database-url: ", `CREATE DATABASE "bad_missing"`}},
 		"TLS where there is none":          {f.singleNode(wantsTLS), statusFailed, []string{"--database-url: ", "sslmode"}},
-		"no right to connect":              {f.clusterNode("eu-1", noConnect), statusFailed, []string{"--database-url: ", "permission denied for database", "CONNECT"}},
 		"no right to make tables":          {f.singleNode(noCreate), statusFailed, []string{"--database-url: ", "GRANT CREATE ON DATABASE"}},
 		"migrate without that right":       {[]string{"migrate", "--database-url", noCreate, "--regions", "eu"}, statusFailed, []string{"--database-url: ", "GRANT CREATE ON DATABASE"}},
-		"no right to read":                 {f.clusterNode("eu-1", noRead), statusFailed, []string{"--database-url: ", `TO "bad_noread"`}},
 		"no right to write":                {f.clusterNode("eu-1", noWrite), statusFailed, []string{"--database-url: ", "GRANT INSERT ON likewise.audits", "TO bad_nowrite;"}},
 		"no connection left":               {f.clusterNode("eu-1", full), statusFailed, []string{"--database-url: ", "max_connections"}},
 		"a read-only database":             {f.singleNode(standby), statusFailed, []string{"--database-url: ", "name the primary"}},

@@ -42,7 +42,7 @@ type Database struct {
 	Kind          string `json:"kind"`
 	Error         string `json:"error,omitempty"`
 	SchemaVersion int64  `json:"schema_version"`
-	// Warnings name foreign and missing rights on the tables. They are no problems, because a grant may be intended.
+	// Warnings name foreign and missing rights on the tables. A warning is not a Problem, because a grant may be intended.
 	Warnings []string `json:"warnings,omitempty"`
 	// AsyncSlots is the number of slots that count asynchronously.
 	AsyncSlots    int     `json:"async_slots"`

@@ -1,6 +1,8 @@
 // Package sqldb talks to PostgreSQL or CockroachDB.
 //
 //	db.go          opens one connection pool for each kind of work
+//	sizes.go       divides --max-connections between the pools
+//	credentials.go rereads the password and the certificates for each new connection
 //	url.go         checks a URL, and orders its hosts
 //	timeouts.go    how long each wait for the database may take
 //	sql/           every query, in a folder for its kind; statements.go renders them

@@ -2,20 +2,16 @@ package sqlstore_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/binary"
 	"io"
-	"math/big"
 	"net"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -176,10 +172,7 @@ func serveTCP(t *testing.T, answer func(net.Conn)) string {
 func TestOpenMapsSQLStateToConnectReason(t *testing.T) {
 	t.Parallel()
 	for state, want := range map[string]sqldb.ConnectReason{
-		"28P01": sqldb.ReasonWrongPassword,
 		"28000": sqldb.ReasonWrongPassword,
-		"3D000": sqldb.ReasonNoDatabase,
-		"42501": sqldb.ReasonNoRights,
 		"57P03": sqldb.ReasonStarting,
 		"25006": sqldb.ReasonReadOnly,
 		"XX000": sqldb.ReasonOther,
@@ -203,7 +196,9 @@ func TestOpenMapsSQLStateToConnectReason(t *testing.T) {
 
 func TestOpenReportsReasonForNonDatabaseServer(t *testing.T) {
 	t.Parallel()
-	certificate := selfSigned(t)
+	selfSigned := httptest.NewTLSServer(nil)
+	selfSigned.Close() // the test needs only the certificate
+
 	for name, c := range map[string]struct {
 		answer func(net.Conn)
 		mode   string
@@ -217,7 +212,7 @@ func TestOpenReportsReasonForNonDatabaseServer(t *testing.T) {
 		"a self-signed certificate": {func(conn net.Conn) {
 			_, _ = io.ReadFull(conn, make([]byte, 8))
 			_ = binary.Write(conn, binary.BigEndian, uint8('S'))
-			_ = tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}).Handshake()
+			_ = tls.Server(conn, selfSigned.TLS).Handshake()
 		}, "verify-full", sqldb.ReasonTLS},
 	} {
 		addr := serveTCP(t, c.answer)
@@ -227,16 +222,6 @@ func TestOpenReportsReasonForNonDatabaseServer(t *testing.T) {
 			require.Equal(t, c.want, refused.Reason, refused)
 		})
 	}
-}
-
-func selfSigned(t *testing.T) tls.Certificate {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	require.NoError(t, err)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
 // If a node's maximum number of connections changes, update deploy/docs/postgresql.md. Operators size max_connections

@@ -37,10 +37,6 @@ func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 	if hasCode(err, duplicateDatabase) || hasCode(err, uniqueViolation) {
 		return nil
 	}
-
-	if err == nil && !s.isExternal() && s.programs.major < 15 {
-		err = s.Exec(ctx, name, "REVOKE CREATE ON SCHEMA public FROM PUBLIC") // the default since version 15
-	}
 	return wrap(err, "creating database %q", name)
 }
 

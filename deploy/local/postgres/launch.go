@@ -135,7 +135,7 @@ func (s *Server) arguments() []string {
 	}
 
 	switch {
-	case s.options.privateDir != "": // has no standby
+	case s.options.privateDir != "": // a private server has no standby, so it keeps no extra WAL
 	case s.programs.major >= 13:
 		settings["wal_keep_size"] = strconv.Itoa(keptWALMegabytes)
 	default:

@@ -72,7 +72,7 @@ func (l *Limit) explain(err error) error {
 // LogIn calls connect until the server has room for the connection, or ctx ends. It makes room by closing the pools'
 // connections, each as soon as it is idle. Only a reserved pool with a single connection keeps that connection.
 //
-// A pool that loses its connections must call LogIn too, and waits for its turn. So that pool cannot take the room back.
+// A pool that loses its connections must call LogIn too, and waits for its turn. That pool therefore cannot take the freed connection.
 func LogIn[Conn any](ctx context.Context, l *Limit, connect func(context.Context) (*Conn, error)) (*Conn, error) {
 	select {
 	case l.turn <- struct{}{}:

@@ -50,7 +50,7 @@ func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore
 		return nil, ExplainDatabase("database-url", err)
 	}
 
-	// A command may not need a table that was dropped by mistake.
+	// A missing table is no error here, because the command might not use that table.
 	if err := store.DB.CheckRights(ctx); err != nil && !errors.Is(err, sqldb.ErrNoSchema) {
 		store.Close()
 		return nil, ExplainDatabase("database-url", err)
