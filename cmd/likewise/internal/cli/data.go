@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -158,7 +159,7 @@ func runWithData(ctx context.Context, parsed *kong.Context) error {
 	var dir DataDir
 	missing := map[string]*kong.Flag{}
 	for _, flag := range parsed.Flags() {
-		if value, ok := flag.Target.Interface().(DataDir); ok {
+		if value, ok := reflect.TypeAssert[DataDir](flag.Target); ok {
 			dir = value
 		} else if flag.Target.IsZero() {
 			missing[flag.Name] = flag

@@ -18,7 +18,7 @@ import (
 func ReadFile(path string) ([]byte, error) {
 	const maxSize = 1 << 20
 
-	file, err := os.Open(path)
+	file, err := os.Open(path) //nolint:gosec // the operator names the file
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func RereadSecret(flag, initial string) (string, error) {
 		return initial, nil
 	}
 
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { //nolint:gosec // the operator names the file
 		return initial, nil
 	}
 
