@@ -42,7 +42,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	}
 	n := startNode(t, f.singleNode(as[sqldb.WriteRole]))
 
-	const revoke = `REVOKE ALL ON .*reactions.* FROM PUBLIC CASCADE;`
+	const revoke = `REVOKE ALL ON .*reactions.* FROM PUBLIC CASCADE; GRANT SELECT ON .*likewise_versions TO PUBLIC;`
 	require.Regexp(t, revoke, n.log.String())
 	requireOutput(t, statusOK, "^WARNING .*"+revoke+"\nOK", "status", "--addr", n.ops)
 
