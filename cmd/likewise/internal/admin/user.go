@@ -134,7 +134,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 	if err != nil {
 		return explain(ctx, err)
 	}
-	if len(receipts)+len(damaged) == 0 {
+	if len(receipts)+len(damaged) == 0 && !c.Data.IsEmptyReceiptsFile(c.Repeat) {
 		return cli.WithStatus(cli.StatusRefused, errors.New("the log has no receipt of this installation, so nothing was erased; "+
 			"if users were erased, give the uncompressed logs of all nodes"))
 	}
@@ -164,6 +164,9 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 
 // await waits until the nodes have carried out the erasures, and prints the result.
 func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
+	if len(receipts) == 0 && !c.JSON {
+		return nil
+	}
 	if _, running := cli.Running(c.Data); c.Data != "" && !running { // the node cannot start while this command locks the folder
 		return errors.New("the request is stored, but the node is stopped: start the node, which then carries the request out")
 	}

@@ -136,6 +136,12 @@ func (d DataDir) KeepReceipt(receipt erasure.Receipt) error {
 	return d.appendTo(receiptsFile, fmt.Sprintf("{\"receipt\":%q}\n", receipt))
 }
 
+// IsEmptyReceiptsFile reports whether path is the folder's file of receipts, and no user was erased.
+func (d DataDir) IsEmptyReceiptsFile(path string) bool {
+	file, err := os.Stat(path)
+	return err == nil && file.Size() == 0 && kong.ExpandPath(path) == d.Path(receiptsFile)
+}
+
 // appendTo appends text to a file, and returns when the text and all entries of the folder are on disk.
 func (d DataDir) appendTo(name, text string) error {
 	folder, err := os.Open(string(d))
@@ -203,6 +209,10 @@ func (d DataDir) runWithDatabase(ctx context.Context, parsed *kong.Context) erro
 		return WrapFlag("data", err)
 	}
 	defer lock.Close()
+
+	if err := d.CheckOwnDatabase(); err != nil {
+		return WrapFlag("data", err)
+	}
 
 	stop, err := postgres.StartPrivate(ctx, string(d), func(error) {}) // the command reports a lost connection
 	if err != nil {
