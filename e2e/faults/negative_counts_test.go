@@ -54,10 +54,12 @@ type standbyReader struct {
 
 // lockableVideos is SQL that lets a test block a count query after the query has taken its snapshot. It replaces the
 // table "videos" with a view that waits while the test holds advisory lock 1. A table lock would not work, because it
-// would block the query before the query takes its snapshot. Polls and reads of the log's position do not wait.
+// would block the query before the query takes its snapshot.
+// The view makes the cache's polls fail, because a poll would add the missing likes to the count.
 const lockableVideos = `ALTER TABLE videos RENAME TO stored_videos;
 	CREATE VIEW videos AS SELECT * FROM stored_videos
-	WHERE (SELECT CASE WHEN current_query() LIKE '%WITH ORDINALITY%' THEN pg_advisory_xact_lock_shared(1) IS NOT NULL ELSE true END)`
+	WHERE (SELECT CASE WHEN current_query() LIKE '%WITH ORDINALITY%' THEN pg_advisory_xact_lock_shared(1) IS NOT NULL
+		WHEN current_query() LIKE '%WITH ranges%' THEN current_query()::BOOL ELSE true END)`
 
 func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	t.Helper()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"likewise/deploy/local/workload"
+	"likewise/e2e/check"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/verify"
@@ -153,8 +154,8 @@ func (c *simClient) recordCounts(read workload.CountRead, counts *likewisev1.Cou
 	return read
 }
 
-// requireRecovered reads each reaction, and requires that each node's counts equal the sum of the reactions.
-func (c *simClient) requireRecovered() {
+// findDrift reads each reaction, and reports the nodes whose counts differ from the sum of the reactions.
+func (c *simClient) findDrift() (drift []check.Violation) {
 	for _, video := range simVideos {
 		var want storage.Tally
 		for i, user := range simUsers {
@@ -165,7 +166,11 @@ func (c *simClient) requireRecovered() {
 		for _, stub := range c.stubs {
 			read := c.readCounts(stub, time.Minute, workload.CountRead{Video: video, MaxStaleness: time.Second})
 			require.NoError(c.t, read.Err)
-			require.Equal(c.t, want, read.Shown, "counts of %s at %s", video, stub.node)
+			if read.Shown != want {
+				detail := fmt.Sprintf("%s shows %v, want %v", stub.node, read.Shown, want)
+				drift = append(drift, check.Violation{Rule: check.Drift, Subject: string(video), Detail: detail})
+			}
 		}
 	}
+	return drift
 }

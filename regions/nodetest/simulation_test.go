@@ -79,9 +79,11 @@ func simulationSeeds(t *testing.T) (first, count uint64) {
 func simulate(t *testing.T, seed uint64, peers *regions.PeersConfig) []check.Violation {
 	t.Helper()
 	var s *simulation
+	var drift []check.Violation
 	inFakeTime(t, func(t *testing.T) {
 		s = startSimulation(t, seed, peers)
 		s.run()
+		drift = s.newClient(simClients).findDrift()
 	})
 	ops := s.history.Ops()
 	return slices.Concat(
@@ -89,6 +91,7 @@ func simulate(t *testing.T, seed uint64, peers *regions.PeersConfig) []check.Vio
 		check.Versions(ops),
 		check.CountReads(ops, s.countReads),
 		check.MaxStaleness(s.countReads, time.Microsecond), // the resolution of the database's clock
+		drift,
 	)
 }
 
@@ -192,7 +195,6 @@ func (s *simulation) run() {
 	running.Wait()
 
 	time.Sleep(simRecovery)
-	s.newClient(simClients).requireRecovered()
 }
 
 // simRand is a seeded source of random choices for one goroutine.
