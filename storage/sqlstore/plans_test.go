@@ -38,7 +38,10 @@ func ofMigrations() []string {
 // readRanges names SQL statements that read a range of keys on purpose, and so may filter by only some of an index's
 // columns.
 func readRanges() []string {
-	return []string{"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts", "retention_scan_shards"}
+	return []string{
+		"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts",
+		"retention_scan_shards", "retention_next_expiry",
+	}
 }
 
 // lookedUpBy maps each index to the columns that a query plan's index condition must contain.
