@@ -3,19 +3,13 @@ package commands
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
-	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"regexp"
 	"testing"
 
 	"connectrpc.com/connect"
-	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
@@ -23,28 +17,12 @@ import (
 	"likewise/storage/storagetest"
 )
 
-const webhookSecret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
-
 func startNodeForChanges(t testing.TB, databaseURL string) *running {
 	t.Helper()
 	return startNode(t, []string{
 		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
 		"--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s",
 	})
-}
-
-// relayTo starts a webhook, and returns the command line of a relay to it. The webhook passes each verified body to receive.
-func relayTo(t *testing.T, n *running, cursorFile string, receive func(body []byte)) []string {
-	t.Helper()
-	verifier, err := standardwebhooks.NewWebhook(webhookSecret)
-	require.NoError(t, err)
-	site := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		if body, err := io.ReadAll(req.Body); err == nil && assert.NoError(t, verifier.Verify(body, req.Header)) {
-			receive(body)
-		}
-	}))
-	t.Cleanup(site.Close)
-	return []string{"relay", "--addr", n.ops, "--to", site.URL, "--webhook-secret", webhookSecret, "--cursor-file", cursorFile}
 }
 
 // R27
@@ -92,43 +70,36 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 // R27
 func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	t.Parallel()
-	database, cursorFile := storagetest.EmptyURL(t), filepath.Join(t.TempDir(), "cursor")
-	n := startNodeForChanges(t, database)
-	conn := storagetest.Conn(t, database)
-	received := newLogFile(t)
-	args := relayTo(t, n, cursorFile, func(body []byte) { _, _ = received.Write(body) })
-	requireLike(t, n, "cat", "early")
-	relay := startCommand(t, append(args, "--metrics-listen", "127.0.0.1:0")...)
-	awaitText(t, relay.log, "relaying")
-	requireLike(t, n, "cat", "anna")
-	awaitText(t, received, "anna")
-	var event struct {
-		Type string
-		Data struct{ UserID string }
-	}
-	require.NoError(t, json.Unmarshal([]byte(received.String()), &event), "--from now skips the earlier change")
-	require.Equal(t, "reaction.changed anna", event.Type+" "+event.Data.UserID)
+	f := newRelayFixture(t, acceptAll)
+	conn := storagetest.Conn(t, f.database)
+
+	requireLike(t, f.node, "cat", "early")
+	relay := f.start(t, "--metrics-listen", "127.0.0.1:0")
+	requireLike(t, f.node, "cat", "anna")
+	f.await(t, "anna")
+	require.Len(t, f.accepted(), 1, "--from now skips the earlier change")
+	require.Equal(t, "reaction.changed", f.accepted()[0].Type)
 
 	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(relay.log.String())[1]
 	require.Contains(t, metricsAt(t, addr), "\nlikewise_relay_lag_seconds ")
 
-	status, _, stderr := invoke(t, args...)
+	status, _, stderr := invoke(t, f.args...)
 	require.Equal(t, statusFailed, status)
-	require.Contains(t, stderr, "another relay uses "+cursorFile)
+	require.Contains(t, stderr, "another relay uses "+f.cursorFile)
 
 	_, err := conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
 	require.NoError(t, err)
-	awaitText(t, received, "stream.reset")
-	requireLike(t, n, "cat", "bob")
-	awaitText(t, received, "bob")
+	f.await(t, "stream.reset")
+	requireLike(t, f.node, "cat", "bob")
+	f.await(t, "bob")
 	require.Equal(t, statusOK, relay.stop())
 	require.NotContains(t, relay.log.String(), webhookSecret)
 
-	requireLike(t, n, "cat", "late")
+	requireLike(t, f.node, "cat", "late")
 	_, err = conn.Exec(t.Context(), `DELETE FROM changes; DELETE FROM cursors WHERE name = 'sweep_changes';
 		INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, next_offset, now(), now() FROM slots`)
 	require.NoError(t, err)
-	status, _, stderr = invoke(t, args...)
+	status, _, stderr = invoke(t, f.args...)
 	require.Equal(t, statusRefused, status, stderr)
-	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(cursorFile), stderr)
+	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(f.cursorFile), stderr)
 }

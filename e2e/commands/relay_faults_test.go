@@ -4,48 +4,39 @@ package commands
 
 import (
 	"fmt"
-	"path/filepath"
+	"net/http"
 	"sync/atomic"
 	"testing"
-
-	"likewise/storage/storagetest"
 )
 
 // R27: each relay process gets SIGKILL while the webhook holds its request. The webhook discards that request.
 func TestRelayProcessKilledMissesNothing(t *testing.T) {
 	t.Parallel()
-	n := startNodeForChanges(t, storagetest.EmptyURL(t))
-	received := newLogFile(t)
 	var untilKill atomic.Int64
 	kill, killed := make(chan struct{}), make(chan struct{})
-	args := relayTo(t, n, filepath.Join(t.TempDir(), "cursor"), func(body []byte) {
+	f := newRelayFixture(t, func(delivery) int {
 		if untilKill.Add(-1) == 0 {
 			kill <- struct{}{}
 			<-killed
-			return
+			return http.StatusServiceUnavailable
 		}
-		_, _ = received.Write(body)
+		return http.StatusOK
 	})
-	start := func() (sigkill func()) {
-		relay := startCommand(t, args...)
-		awaitText(t, relay.log, "relaying")
-		return relay.Kill
-	}
 
-	start()() // the first process only saves the cursor of --from now
+	f.start(t).Kill() // the first process only saves the cursor of --from now
 	const rounds, likes = 4, 5
 	for round := range rounds {
 		for i := range likes {
-			requireLike(t, n, "cat", fmt.Sprint("user-", round*likes+i))
+			requireLike(t, f.node, "cat", fmt.Sprint("user-", round*likes+i))
 		}
 		untilKill.Store(int64(round + 1))
-		sigkill := start()
+		relay := f.start(t)
 		<-kill
-		sigkill()
+		relay.Kill()
 		killed <- struct{}{}
 	}
-	defer start()()
+	f.start(t)
 	for i := range rounds * likes {
-		awaitText(t, received, fmt.Sprintf(`"user-%d"`, i))
+		f.await(t, fmt.Sprint("user-", i))
 	}
 }

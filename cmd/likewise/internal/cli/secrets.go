@@ -12,7 +12,7 @@ import (
 )
 
 // secretFlags matches the flags, of all commands, that may hold a secret.
-var secretFlags = regexp.MustCompile(`^(\w+-url|(jwt|jwt-second|webhook)-secret|gossip(-second)?-key|kafka-password|peer-proxy|token|to)$`)
+var secretFlags = regexp.MustCompile(`^(\w+-url|jwt(-second)?-secret|webhook-.*|gossip(-second)?-key|kafka-password|peer-proxy|token|to)$`)
 
 // fileVariable returns the variable that names a file with a flag's value. It returns "" unless the flag is a secret.
 func fileVariable(flag string) string {

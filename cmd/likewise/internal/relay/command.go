@@ -22,10 +22,10 @@ type Command struct {
 	To            string `required:"" env:"LIKEWISE_TO" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
 	CursorFile    string `required:"" placeholder:"FILE" help:"Keep the position in this file. Give each relay its own file, in a writable directory that survives restarts."`
 	From          string `default:"now" placeholder:"START" help:"If the cursor file does not exist yet, start at now, oldest, an age such as 1h, an RFC 3339 time, or an export's cursor."`
-	WebhookSecret string `env:"LIKEWISE_WEBHOOK_SECRET" placeholder:"SECRET" help:"Sign webhooks with this secret: whsec_ and at least 24 bytes in base64. Prefer the variable."`
 	MetricsListen string `placeholder:"ADDR" help:"Serve the relay's lag at /metrics on this host:port."`
 	StreamFlags
-	Kafka kafkaFlags `embed:"" group:"Kafka:"`
+	Webhook WebhookFlags `embed:""`
+	Kafka   kafkaFlags   `embed:"" group:"Kafka:"`
 }
 
 // Help implements kong.HelpProvider.
@@ -97,12 +97,8 @@ func (c *Command) parseTarget(log *zap.Logger) (func(context.Context) (Target, e
 		return func(ctx context.Context) (Target, error) { return NewKafka(ctx, to, cfg, log) }, err
 	}
 
-	target, err := NewWebhook(to, c.WebhookSecret, log)
-	if err != nil {
-		return nil, cli.Usagef("--webhook-secret: %w", err)
-	}
-
-	return func(context.Context) (Target, error) { return target, nil }, nil
+	target, err := newWebhook(to, c.Webhook, log)
+	return func(context.Context) (Target, error) { return target, nil }, err
 }
 
 // explain adds advice to the error that ended the relay.

@@ -33,16 +33,14 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 		require.NoError(t, err)
 		core, logs := observer.New(zap.InfoLevel)
 		to := &url.URL{Scheme: "https", Host: "site.example", Path: "/hidden", RawQuery: "key=hidden"}
-		target, err := NewWebhook(to, secret, zap.New(core))
+		target, err := newWebhook(to, WebhookFlags{Secret: secret}, zap.New(core))
 		require.NoError(t, err)
 		defer target.Close()
 
 		statuses := []int{0, http.StatusFound, http.StatusTemporaryRedirect, http.StatusBadRequest, http.StatusBadGateway, http.StatusNoContent}
 		var accepted []string
 		began, previous := time.Now(), time.Now()
-		hook, ok := target.(*webhook)
-		require.True(t, ok)
-		hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
+		target.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 			require.Equal(t, to.String(), req.URL.String(), "no redirect is followed")
 			payload, err := io.ReadAll(req.Body)
 			require.NoError(t, err)
@@ -56,7 +54,12 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 			case http.StatusNoContent:
 				accepted = append(accepted, req.Header.Get("Webhook-Id")+" "+string(payload))
 			}
-			return &http.Response{StatusCode: status, Header: http.Header{"Location": {"/elsewhere"}}, Body: http.NoBody}, nil
+
+			location := "/elsewhere"
+			if status == http.StatusFound {
+				location = `/"hidden%` // net/http quotes a malformed target in its error
+			}
+			return &http.Response{StatusCode: status, Header: http.Header{"Location": {location}}, Body: http.NoBody}, nil
 		})
 		require.NoError(t, target.Deliver(t.Context(), []Event{{ID: "a", Body: []byte("1")}, {ID: "b", Body: []byte("2")}}))
 		require.Equal(t, []string{"a 1", "b 2"}, accepted)
@@ -68,14 +71,25 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 	})
 }
 
+func TestRetryAfterReadsBothFormsUpToCap(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]time.Duration{
+		"soon":                          0,
+		"120":                           2 * time.Minute,
+		"99999999999999999999":          time.Hour,
+		"Sat, 01 Jan 2000 00:01:00 GMT": time.Minute,
+		"Fri, 31 Dec 9999 00:00:00 GMT": time.Hour,
+	} {
+		require.Equal(t, want, retryAfter(http.Header{"Retry-After": {value}, "Date": {"Sat, 01 Jan 2000 00:00:00 GMT"}}), value)
+	}
+}
+
 func TestWebhookReplacesDeadHTTP2Connection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		target, err := NewWebhook(&url.URL{Scheme: "http", Host: "site.example"}, secret, zap.NewNop())
+		target, err := newWebhook(&url.URL{Scheme: "http", Host: "site.example"}, WebhookFlags{Secret: secret}, zap.NewNop())
 		require.NoError(t, err)
-		hook, ok := target.(*webhook)
-		require.True(t, ok)
-		transport, ok := hook.client.Transport.(*http.Transport)
+		transport, ok := target.client.Transport.(*http.Transport)
 		require.True(t, ok)
 		transport.Proxy, transport.Protocols = nil, new(http.Protocols)
 		transport.Protocols.SetUnencryptedHTTP2(true)
