@@ -121,7 +121,7 @@ func TestDocumentedCommandsRun(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "the documents describe PostgreSQL")
 	// Other tests run these lines' commands: they take long, do not end, or need more than PostgreSQL and one node.
-	skipped := regexp.MustCompile(`^(demo|relay|restore) ?|--follow|--join|--domain|--survive region --roles`)
+	skipped := regexp.MustCompile(`^(demo|relay|resend|restore) ?|--follow|--join|--domain|--survive region --roles`)
 	serve := []string{"--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0", "--jwt-secret", cli.DevSecret}
 	dir, database, topologyDatabase := t.TempDir(), storagetest.EmptyURL(t), storagetest.URL(t)
 	node := startNode(t, slices.Concat([]string{"serve", "--region", "eu", "--database-url", database}, serve))

@@ -71,7 +71,7 @@ func TestVariablesOfOtherCommandsThanServeAndMigrate(t *testing.T) {
 				require.Equal(t, []string{variable}, flag.Envs)
 			} else if len(flag.Envs) > 0 {
 				require.Equal(t, []string{variable}, flag.Envs)
-				require.Regexp(t, `^(addr|to|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-.*|kafka-\w+|listen|domain|tls-cert)$`, flag.Name, command.Path())
+				require.Regexp(t, `^(addr|to|dead-letter-file|token|ca|data|database-url|schema|postgres-\w+|jwt-.*|webhook-.*|kafka-\w+|listen|domain|tls-cert)$`, flag.Name, command.Path())
 			}
 		}
 	}

@@ -47,6 +47,7 @@ type commands struct {
 	Status      server.Status      `cmd:"" group:"Run nodes:" help:"Show the nodes, the database and their problems."`
 	Healthcheck server.Healthcheck `cmd:"" group:"Run nodes:" help:"Check that a node is healthy."`
 	Relay       relay.Command      `cmd:"" group:"Run nodes:" help:"Deliver every change to Kafka or to a webhook."`
+	Resend      relay.Resend       `cmd:"" group:"Run nodes:" help:"Send the events of a relay's dead-letter file again."`
 
 	Verify    admin.Verify    `cmd:"" group:"Manage data:" help:"Compare counts with a recount of the reactions."`
 	Reconcile admin.Reconcile `cmd:"" group:"Manage data:" help:"Find and repair wrong counts."`

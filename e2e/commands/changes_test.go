@@ -101,5 +101,11 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	require.NoError(t, err)
 	status, _, stderr = invoke(t, f.args...)
 	require.Equal(t, statusRefused, status, stderr)
-	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(f.cursorFile), stderr)
+	require.Regexp(t, `out_of_range: .*; give --continue-at-oldest`, stderr)
+
+	before := len(f.accepted())
+	requireLike(t, f.node, "cat", "kept")
+	f.start(t, "--continue-at-oldest")
+	f.await(t, "kept")
+	require.Equal(t, "stream.reset", f.accepted()[before].Type)
 }

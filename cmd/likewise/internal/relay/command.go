@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 
-	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
@@ -19,10 +18,12 @@ import (
 
 // Command is the command "relay".
 type Command struct {
-	To            string `required:"" env:"LIKEWISE_TO" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
-	CursorFile    string `required:"" placeholder:"FILE" help:"Keep the position in this file. Give each relay its own file, in a writable directory that survives restarts."`
-	From          string `default:"now" placeholder:"START" help:"If the cursor file does not exist yet, start at now, oldest, an age such as 1h, an RFC 3339 time, or an export's cursor."`
-	MetricsListen string `placeholder:"ADDR" help:"Serve the relay's lag at /metrics on this host:port."`
+	To               string `required:"" env:"LIKEWISE_TO" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
+	CursorFile       string `required:"" placeholder:"FILE" help:"Keep the position in this file. Give each relay its own file, in a writable directory that survives restarts."`
+	From             string `default:"now" placeholder:"START" help:"If the cursor file does not exist yet, start at now, oldest, an age such as 1h, an RFC 3339 time, or an export's cursor."`
+	DeadLetterFile   string `env:"LIKEWISE_DEAD_LETTER_FILE" placeholder:"FILE" help:"Move an event to this file if the webhook refuses it but accepts other events. Give each relay its own file. Without a file, a refused event stops all later events."`
+	ContinueAtOldest bool   `help:"If the cursor has expired or belongs to another database, send stream.reset and continue at the oldest change."`
+	MetricsListen    string `placeholder:"ADDR" help:"Serve the relay's lag and its number of dead letters at /metrics on this host:port."`
 	StreamFlags
 	Webhook WebhookFlags `embed:""`
 	Kafka   kafkaFlags   `embed:"" group:"Kafka:"`
@@ -58,8 +59,19 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 	}
 	defer relay.Close()
 
+	relay.continueAtOldest = c.ContinueAtOldest
+	relay.deadLetters = deadLetterFile(c.DeadLetterFile)
+	if c.DeadLetterFile == c.CursorFile {
+		return cli.Usagef("--dead-letter-file: name another file than --cursor-file")
+	}
+	if c.DeadLetterFile != "" {
+		if err := relay.deadLetters.add(""); err != nil {
+			return cli.WrapFlag("dead-letter-file", err)
+		}
+	}
+
 	if c.MetricsListen != "" {
-		server, err := serveMetric(ctx, c.MetricsListen, relay.Lag(), log)
+		server, err := serveMetrics(ctx, c.MetricsListen, log, relay.Lag(), relay.deadLetters.metric())
 		if err != nil {
 			return err
 		}
@@ -77,7 +89,7 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 
 	log.Info("relaying", zap.String("cursor_file", c.CursorFile), zap.String("slots", c.Slots))
 	if err := relay.Run(ctx, target); err != nil {
-		return c.explain(node, err)
+		return explain(node, err)
 	}
 
 	log.Info("stopped", zap.Int("delivered_events", relay.delivered))
@@ -102,23 +114,24 @@ func (c *Command) parseTarget(log *zap.Logger) (func(context.Context) (Target, e
 }
 
 // explain adds advice to the error that ended the relay.
-func (c *Command) explain(node *cli.Node, err error) error {
-	if code := connect.CodeOf(err); code == connect.CodeOutOfRange || code == connect.CodeInvalidArgument {
-		return fmt.Errorf("%w; to start anew, delete %s and give --from; "+
-			"a consumer that stores the reactions must then load them again", node.Explain(err), c.CursorFile)
+func explain(node *cli.Node, err error) error {
+	if isUnusablePosition(err) {
+		// node.Explain would suggest --from, which has no effect while the cursor file exists.
+		return cli.WithStatus(cli.StatusRefused, fmt.Errorf(
+			"%w; give --continue-at-oldest to send stream.reset, and then the changes that remain", err))
 	}
 	return node.Explain(err)
 }
 
-// serveMetric serves one metric until the caller closes the server.
-func serveMetric(ctx context.Context, addr string, metric prometheus.Collector, log *zap.Logger) (*http.Server, error) {
+// serveMetrics serves metrics until the caller closes the server.
+func serveMetrics(ctx context.Context, addr string, log *zap.Logger, metrics ...prometheus.Collector) (*http.Server, error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, cli.WrapFlag("metrics-listen", err)
 	}
 
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(metric)
+	registry.MustRegister(metrics...)
 
 	server := &http.Server{Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), ReadHeaderTimeout: cli.CallTimeout}
 	go server.Serve(ln) //nolint:errcheck // Serve fails only when the server is closed

@@ -9,46 +9,53 @@ import (
 	"syscall"
 )
 
-// lockCursorFile excludes other relays until the caller closes the returned file, or the process ends.
-// The lock is on a second file, because each save replaces the cursor file.
-func lockCursorFile(path string) (*os.File, error) {
-	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+// checkpoint is the content of a cursor file.
+type checkpoint struct {
+	Position
+	// Finished has the ids of the events after Position that are delivered or set aside. A number of events would not
+	// suffice, because the same cursor gives another page after new writes.
+	Finished map[string]bool `json:"finished,omitempty"`
+	// Seen is the cursor after a page from which the relay has sent such events. It reveals a restore that loses the page.
+	Seen string `json:"seen,omitempty"`
+}
+
+func (c *checkpoint) read(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	if err := json.Unmarshal(data, c); err != nil || c.Slots == "" {
+		return fmt.Errorf("%s is not a cursor file: name another file, or delete it to start anew", path)
+	}
+	return nil
+}
+
+// lockFile excludes other processes until the caller closes the returned file, or the process ends.
+// A lock needs its own file, because replaceFile would replace a locked file with an unlocked file.
+func lockFile(path string, flags int) (*os.File, error) {
+	lock, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|flags); err != nil {
 		lock.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("another relay uses %s: stop that relay, or name another file", path)
-		}
-		return nil, fmt.Errorf("lock %s: %w", lock.Name(), err)
+		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
 
 	return lock, nil
 }
 
-func readCursorFile(path string) (Position, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return Position{}, err
-	}
-
-	var saved Position
-	if json.Unmarshal(data, &saved) != nil || saved.Slots == "" {
-		return Position{}, fmt.Errorf("%s is not a cursor file: name another file, or delete it to start anew", path)
-	}
-
-	return saved, nil
-}
-
-// writeCursorFile replaces the file atomically. After a crash or a power failure, the file holds the old position or the new one.
-func writeCursorFile(path string, position Position) error {
+// replaceFile replaces a file atomically. After a crash or a power failure, the file holds the old data or the new data.
+func replaceFile(path string, data []byte) error {
 	temp, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(temp).Encode(position), temp.Sync(), temp.Close()); err != nil {
+
+	_, err = temp.Write(data)
+	if err := errors.Join(err, temp.Sync(), temp.Close()); err != nil {
 		return err
 	}
 
@@ -56,6 +63,11 @@ func writeCursorFile(path string, position Position) error {
 		return err
 	}
 
+	return syncParent(path)
+}
+
+// syncParent makes the name of a new file durable.
+func syncParent(path string) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

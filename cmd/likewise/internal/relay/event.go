@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -19,10 +20,18 @@ type Event struct {
 	Body   []byte             // JSON with the fields type, timestamp and data
 }
 
+// key identifies the video and the user of a change. The first slash ends the video's id.
+func (e Event) key() string {
+	return url.PathEscape(e.Change.GetVideoId()) + "/" + e.Change.GetUserId()
+}
+
 // Target receives the events of a relay.
 type Target interface {
-	// Deliver returns nil when the target has acknowledged every event. It retries until ctx ends. events may be empty.
+	// Deliver returns nil when the target has acknowledged every event. It retries until ctx ends, but returns
+	// a webhook's refusal or status 410 at once.
 	Deliver(ctx context.Context, events []Event) error
+	// BatchSize returns the largest number of events that the target acknowledges together.
+	BatchSize() int
 	// Close closes the target's connections.
 	Close()
 }
@@ -49,8 +58,8 @@ func changeEvent(change *likewisev1.Change) (Event, error) {
 	return Event{ID: change.GetId(), Change: change, Body: body("reaction.changed", change.GetTime().AsTime(), data)}, nil
 }
 
-// resetEvent returns the event stream.reset. The database has lost changes that the relay has delivered,
-// and the relay continues at asOf.
+// resetEvent returns the event stream.reset. The database has lost delivered changes, or has deleted unread changes.
+// The relay had read the log up to asOf.
 func resetEvent(asOf time.Time) Event {
 	data := fmt.Appendf(nil, `{"asOf":%q}`, asOf.Format(time.RFC3339Nano))
 	return Event{ID: fmt.Sprintf("reset-%d", asOf.UnixMicro()), Body: body("stream.reset", asOf, data)}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/url"
 	"regexp"
@@ -168,7 +169,7 @@ func (k *kafka) Deliver(ctx context.Context, events []Event) error {
 func (k *kafka) produce(ctx context.Context, events []Event) error {
 	// A new client assigns records to partitions while it already sends them. A record could then overtake a refused
 	// record. So the first event goes alone.
-	if !k.primed && len(events) > 0 {
+	if !k.primed {
 		k.primed = true
 		if err := k.produce(ctx, events[:1]); err != nil {
 			return err
@@ -178,9 +179,8 @@ func (k *kafka) produce(ctx context.Context, events []Event) error {
 
 	var result kgo.FirstErrPromise
 	for _, event := range events {
-		if change := event.Change; change != nil {
-			key := url.PathEscape(change.GetVideoId()) + "/" + change.GetUserId() // the first slash ends the video's id
-			k.client.Produce(ctx, &kgo.Record{Key: []byte(key), Value: event.Body}, result.Promise())
+		if event.Change != nil {
+			k.client.Produce(ctx, &kgo.Record{Key: []byte(event.key()), Value: event.Body}, result.Promise())
 			continue
 		}
 
@@ -214,6 +214,9 @@ func (k *kafka) flush(ctx context.Context) error {
 		k.log.Warn("Kafka has not acknowledged the changes yet: check the brokers and the topic's in-sync replicas")
 	}
 }
+
+// BatchSize implements Target. A batch is a whole page.
+func (*kafka) BatchSize() int { return math.MaxInt }
 
 // Close implements Target.
 func (k *kafka) Close() { k.client.Close() }

@@ -20,7 +20,7 @@ import (
 // pollInterval is the pause after a page that reached the end of the log.
 const pollInterval = 500 * time.Millisecond
 
-// Position says where the next page begins. A cursor file holds one Position as JSON.
+// Position says where the next page begins.
 type Position struct {
 	Slots string `json:"slots"`
 	// Time is the as-of of the last page: the pages so far hold every earlier change. Without a cursor, Time is the
@@ -31,6 +31,8 @@ type Position struct {
 	// so that the reader misses no change while it retries.
 	Now bool `json:"-"`
 }
+
+func (p Position) isOldest() bool { return p.request().GetStart() == likewisev1.Start_OLDEST }
 
 func (p Position) request() *likewisev1.ListChangesRequest {
 	switch {
@@ -120,14 +122,24 @@ func rewoundTo(err error) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// retry calls attempt until it succeeds, it returns a [backoff.Permanent] error, or ctx ends.
-func retry(ctx context.Context, log *zap.Logger, action string, attempt func() error) error {
+// isUnusablePosition reports whether err says that a position has expired, is damaged, or belongs to another database.
+func isUnusablePosition(err error) bool {
+	code := connect.CodeOf(err)
+	return code == connect.CodeOutOfRange || code == connect.CodeInvalidArgument
+}
+
+func newBackOff() *backoff.ExponentialBackOff {
 	pauses := backoff.NewExponentialBackOff()
 	pauses.MaxInterval = 40 * time.Second // with jitter, at most a minute
+	return pauses
+}
+
+// retry calls attempt until it succeeds, it returns a [backoff.Permanent] error, or ctx ends.
+func retry(ctx context.Context, log *zap.Logger, action string, attempt func() error) error {
 	failures := failurelog.New(log, action+" failed: retrying", action+" works again")
 
 	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, attempt() },
-		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0),
+		backoff.WithBackOff(newBackOff()), backoff.WithMaxElapsedTime(0),
 		backoff.WithNotify(func(err error, _ time.Duration) { failures.Record(err) }))
 	if err == nil {
 		failures.End()

@@ -30,9 +30,10 @@ type fixture struct {
 	path      string
 	log       []*likewisev1.Change
 	requests  []*likewisev1.ListChangesRequest
-	onCall    func() error // fails a call of the node
-	onDeliver func()       // runs before and after the target receives each event
-	received  []string     // the events' ids
+	onCall    func() error          // fails a call of the node
+	onDeliver func()                // runs before and after the target receives each event
+	reply     func(id string) error // if set, can refuse an event
+	received  []string              // the events' ids
 	logs      *observer.ObservedLogs
 }
 
@@ -43,7 +44,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) write(ids ...string) {
 	for _, id := range ids {
-		f.log = append(f.log, &likewisev1.Change{Id: id, Time: timestamppb.Now(), Cause: likewisev1.Cause_USER})
+		f.log = append(f.log, &likewisev1.Change{Id: id, UserId: id[:1], Time: timestamppb.Now(), Cause: likewisev1.Cause_USER})
 	}
 }
 
@@ -64,12 +65,20 @@ func (f *fixture) ListChanges(_ context.Context, req *likewisev1.ListChangesRequ
 
 func (f *fixture) Deliver(_ context.Context, events []Event) error {
 	for _, event := range events {
+		if f.reply != nil {
+			if err := f.reply(event.ID); err != nil {
+				return err
+			}
+		}
+
 		f.onDeliver()
 		f.received = append(f.received, event.ID)
 		f.onDeliver()
 	}
 	return nil
 }
+
+func (*fixture) BatchSize() int { return 1 }
 
 func (*fixture) Close() {}
 
@@ -234,12 +243,19 @@ func TestRelaySendsResetAndContinues(t *testing.T) {
 		f.onDeliver = runtime.Goexit // a kill must not lose the reset
 		require.NoError(t, f.run(t, f.open(t, Position{}), time.Second))
 		f.onDeliver, f.requests = func() {}, nil
-		require.NoError(t, f.run(t, f.open(t, Position{}), time.Second))
+		f.reply = func(string) error { // no change may overtake a refused reset
+			f.reply = nil
+			return statusError{errors.New("refused"), 500}
+		}
+		r := f.open(t, Position{})
+		r.deadLetters = deadLetterFile(f.path + ".dead")
+		require.NoError(t, f.run(t, r, time.Second))
+		require.Equal(t, 1, f.logs.FilterFieldKey("advice").Len())
 
 		reset := resetEvent(asOf)
 		require.Equal(t, []string{"lost", reset.ID, "a"}, f.received)
 		require.Equal(t, "0-127", f.requests[1].GetSlots())
-		require.Equal(t, asOf, f.requests[1].GetStartTime().AsTime())
+		require.WithinRange(t, f.requests[1].GetStartTime().AsTime(), asOf.Add(-pollInterval), asOf, "the saved position")
 		require.JSONEq(t, `{"type": "stream.reset", "timestamp": "2000-01-01T00:00:01Z", "data": {"asOf": "2000-01-01T00:00:01Z"}}`, string(reset.Body))
 	})
 }

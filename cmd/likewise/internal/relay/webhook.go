@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -114,14 +115,27 @@ func parseHeaders(lines string) (http.Header, error) {
 	return headers, nil
 }
 
+// BatchSize implements Target.
+func (*webhook) BatchSize() int { return 1 }
+
 // Deliver implements Target.
 func (w *webhook) Deliver(ctx context.Context, events []Event) error {
-	for _, event := range events {
-		if err := retry(ctx, w.log, "posting to the webhook", func() error { return w.post(ctx, event) }); err != nil {
-			return err
+	return retry(ctx, w.log, "posting to the webhook", func() error {
+		err := w.post(ctx, events[0])
+		if isRefusal(err) {
+			return backoff.Permanent(err)
 		}
-	}
-	return nil
+		return err
+	})
+}
+
+// isRefusal reports whether err is a reply that the event's content may have caused.
+func isRefusal(err error) bool {
+	reply, ok := errors.AsType[statusError](err)
+	return ok && !slices.Contains([]int{
+		http.StatusUnauthorized, http.StatusGone, http.StatusTooManyRequests,
+		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+	}, reply.status)
 }
 
 // post sends an event once. It first waits as long as the previous reply's Retry-After asks.

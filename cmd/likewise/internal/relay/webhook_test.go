@@ -61,10 +61,16 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 			}
 			return &http.Response{StatusCode: status, Header: http.Header{"Location": {location}}, Body: http.NoBody}, nil
 		})
-		require.NoError(t, target.Deliver(t.Context(), []Event{{ID: "a", Body: []byte("1")}, {ID: "b", Body: []byte("2")}}))
-		require.Equal(t, []string{"a 1", "b 2"}, accepted)
-		require.Less(t, logs.Len(), 70, "one line in five minutes, after the first few")
-		require.Contains(t, logs.All()[logs.Len()-1].Message, "works again")
+
+		r := newFixture(t).open(t, Position{})
+		defer r.Close()
+		r.target = target
+		r.reader.Log = target.log
+
+		require.NoError(t, r.deliver(t.Context(), []Event{{ID: "a", Body: []byte("1")}}, []Event{{ID: "b"}}))
+		require.Equal(t, []string{"a 1"}, accepted)
+		require.Less(t, logs.Len(), 80, "one line in five minutes, after the first few")
+		require.Contains(t, logs.All()[logs.Len()-1].Message, "has accepted")
 		for _, line := range logs.All() {
 			require.NotContains(t, fmt.Sprint(line.ContextMap()), "hidden")
 		}

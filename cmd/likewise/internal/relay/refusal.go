@@ -1,0 +1,146 @@
+package relay
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/failurelog"
+)
+
+const (
+	// maxSuspects bounds the memory of lookAhead. Beyond this number of events, lookAhead still sends each event, but
+	// does not remember the refusal. So a later change of the same key can overtake the refused event.
+	maxSuspects = 100_000
+	// retriedSuspects is about how many refused events one lookAhead sends again. Without these retries, a bad event
+	// would hold back the events that were refused during an outage.
+	retriedSuspects = 10
+	// confirmations is the number of refusals in a row that confirm a bad event. One refusal would not suffice if
+	// one of several servers behind the webhook's URL is broken.
+	confirmations = 3
+)
+
+// suspect describes an event that the receiver has refused, or that waits behind a refused event of the same key.
+type suspect struct {
+	delivered int // the value of Relay.delivered when the event became a suspect
+	refused   bool
+}
+
+// deliver sends a batch until the target accepts it, or until the batch is in the dead-letter file. Only a webhook
+// refuses a batch, and a webhook's batch is one event. later is the rest of the page.
+//
+// A refusal can mean a bad event or an outage. To tell which, deliver sends later events until the receiver accepts one.
+// The event is bad if the receiver then still refuses the event.
+func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
+	event := batch[0]
+	pauses := newBackOff()
+	failures := failurelog.New(r.reader.Log, "the receiver refuses an event: retrying", "the receiver has accepted the event")
+
+	missing := confirmations
+	if r.suspects[event.ID].refused {
+		missing = 1 // the event follows a confirmed bad event, and good events may wait behind many such events
+	}
+
+	for ctx.Err() == nil {
+		err := r.send(ctx, batch)
+		if err == nil {
+			failures.End()
+		}
+		if !isRefusal(err) {
+			return err
+		}
+
+		known, isSuspect := r.suspects[event.ID]
+		switch {
+		case r.deadLetters == "" || event.Change == nil:
+			failures.Record(err, zap.String("advice", "later events wait: correct the receiver, "+
+				"or give --dead-letter-file, which sets aside any refused event except stream.reset"))
+			storage.Sleep(ctx, pauses.NextBackOff())
+
+		case isSuspect && r.delivered > known.delivered:
+			missing--
+			if missing == 0 {
+				return r.setAside(event, err)
+			}
+
+		default:
+			failures.Record(err)
+			r.suspects[event.ID] = suspect{r.delivered, true}
+			if err := r.lookAhead(ctx, event, later, time.Now().Add(pauses.NextBackOff())); err != nil {
+				return err
+			}
+		}
+	}
+
+	return ctx.Err()
+}
+
+// send delivers a batch, and records that the target has accepted the batch.
+func (r *Relay) send(ctx context.Context, batch []Event) error {
+	if err := r.target.Deliver(ctx, batch); err != nil {
+		return err
+	}
+
+	if r.suspects[batch[0].ID].refused {
+		clear(r.suspects) // the receiver had an outage, so its other refusals prove nothing
+	}
+
+	r.delivered += len(batch)
+	return r.finish(batch...)
+}
+
+func (r *Relay) setAside(event Event, refusal error) error {
+	if err := r.deadLetters.add(string(event.Body) + "\n"); err != nil {
+		return err
+	}
+
+	r.reader.Log.Warn(`moved an event to --dead-letter-file: correct the receiver, then run "likewise resend"`, zap.Error(refusal))
+	return r.finish(event)
+}
+
+// lookAhead sends the events after a refused event, until the receiver accepts one. At the end of the log, it waits for
+// new changes until the deadline. It reads with a copy of the reader, so the relay later reads the same changes again.
+func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, deadline time.Time) (err error) {
+	reader := *r.reader
+	reader.CaughtUp = false
+	blocked := map[string]bool{refused.key(): true} // a change must not overtake a change of the same key
+
+	for {
+		for _, event := range events {
+			if r.state.Finished[event.ID] {
+				continue
+			}
+
+			known, isSuspect := r.suspects[event.ID]
+			if !isSuspect {
+				known.delivered = r.delivered
+			}
+
+			due := !known.refused || rand.N(len(r.suspects)) < retriedSuspects //nolint:gosec // a sample
+			if due && !blocked[event.key()] {
+				r.state.Seen = reader.Position.Cursor
+				if err := r.send(ctx, []Event{event}); !isRefusal(err) {
+					return err
+				}
+				known.refused = true
+			}
+
+			if isSuspect || len(r.suspects) < maxSuspects {
+				r.suspects[event.ID] = known
+				blocked[event.key()] = true
+			}
+		}
+
+		if reader.CaughtUp && time.Now().After(deadline) {
+			return nil
+		}
+
+		events, err = nextEvents(ctx, &reader)
+		if err != nil {
+			return err
+		}
+	}
+}
