@@ -49,12 +49,12 @@ func TestRelaySetsAsideOnlyBadEvents(t *testing.T) {
 				r := f.open(t, Position{})
 				r.deadLetters = deadLetterFile(f.path + ".dead")
 				require.NoError(t, f.run(t, r, 10*time.Second))
+				require.Equal(t, strings.Fields(tt.received), f.received, name)
 			}
 
 			text, _ := os.ReadFile(f.path + ".dead") // a missing file is empty
 			dead := regexp.MustCompile(`.*"id":"(.*?)".*\n`).ReplaceAllString(string(text), "$1 ")
 			require.Equal(t, tt.dead, strings.TrimSpace(dead), name)
-			require.Equal(t, strings.Fields(tt.received), f.received, name)
 		})
 	}
 }
