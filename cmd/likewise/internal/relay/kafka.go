@@ -58,6 +58,7 @@ func NewKafka(ctx context.Context, to *url.URL, cfg KafkaConfig, log *zap.Logger
 		kgo.DefaultProduceTopic(k.topic),
 		kgo.MetadataMinAge(250 * time.Millisecond), // by default, a retry waits up to 5 s for a partition's new leader
 		kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(kgo.GzipCompression()), // kafkajs needs a plug-in for every other codec
 		kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(partitioner)),
 		// The producer buffers a whole page before it sends. So when Kafka refuses a record, the producer also
 		// fails the partition's later records, and no later change overtakes the refused change.
