@@ -836,6 +836,48 @@ paths:
                     $ref: '#/components/responses/DeadlineExceeded'
             tags:
                 - ReactionService
+x-webhooks:
+    event:
+        post:
+            description: The command "likewise relay" posts each event at least once, signed as Standard Webhooks specifies. A Kafka record has the same body.
+            operationId: ReceiveEvent
+            parameters:
+                - description: A repeated delivery has the same id.
+                  in: header
+                  name: webhook-id
+                  required: true
+                  schema:
+                    type: string
+                - description: The time of this attempt in Unix seconds.
+                  in: header
+                  name: webhook-timestamp
+                  required: true
+                  schema:
+                    type: integer
+                - description: One signature for each secret, separated by spaces.
+                  in: header
+                  name: webhook-signature
+                  required: true
+                  schema:
+                    type: string
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            oneOf:
+                                - $ref: '#/components/schemas/ReactionChanged'
+                                - $ref: '#/components/schemas/StreamReset'
+                required: true
+            responses:
+                2XX:
+                    description: The event is delivered.
+                "410":
+                    description: The relay stops.
+                default:
+                    description: The relay repeats the event, or moves it to the dead-letter file. The relay obeys Retry-After, and follows no redirect.
+            security: []
+            tags:
+                - ChangeService
 components:
     headers:
         ETag:
@@ -1500,6 +1542,23 @@ components:
                 - detail
                 - code
             type: object
+        ReactionChanged:
+            description: A relay's event for one change.
+            properties:
+                data:
+                    $ref: '#/components/schemas/Change'
+                timestamp:
+                    format: date-time
+                    type: string
+                type:
+                    enum:
+                        - reaction.changed
+                    type: string
+            required:
+                - type
+                - timestamp
+                - data
+            type: object
         ReactionOutcome:
             description: ReactionOutcome holds either the caller's reaction to one video or an error.
             properties:
@@ -1628,6 +1687,30 @@ components:
                         - DISABLED
                         - DELETED
                     type: string
+            type: object
+        StreamReset:
+            description: A relay's event for a gap, after a restore or an expired cursor. A consumer with a copy of the reactions must build the copy again.
+            properties:
+                data:
+                    properties:
+                        asOf:
+                            description: The time up to which the relay had read the log.
+                            format: date-time
+                            type: string
+                    required:
+                        - asOf
+                    type: object
+                timestamp:
+                    format: date-time
+                    type: string
+                type:
+                    enum:
+                        - stream.reset
+                    type: string
+            required:
+                - type
+                - timestamp
+                - data
             type: object
     securitySchemes:
         token:

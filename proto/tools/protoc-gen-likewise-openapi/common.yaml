@@ -1,5 +1,5 @@
 # The parts of the OpenAPI document that the .proto files cannot express: the introduction, the headers,
-# the errors and the path that has no RPC. The generator merges this file into the document.
+# the errors, the webhook and the path that has no RPC. The generator merges this file into the document.
 openapi: 3.0.3
 info:
   title: Likewise
@@ -53,6 +53,30 @@ paths:
           description: "urn:likewise:problem:not-found. The node runs without --visitors."
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
+# OpenAPI 3.0 lacks the section "webhooks" of version 3.1. This extension has the same form.
+x-webhooks:
+  event:
+    post:
+      operationId: ReceiveEvent
+      tags: [ChangeService]
+      description: The command "likewise relay" posts each event at least once, signed as Standard Webhooks specifies. A Kafka record has the same body.
+      security: []
+      parameters:
+        - {name: webhook-id, in: header, required: true, schema: {type: string}, description: A repeated delivery has the same id.}
+        - {name: webhook-timestamp, in: header, required: true, schema: {type: integer}, description: The time of this attempt in Unix seconds.}
+        - {name: webhook-signature, in: header, required: true, schema: {type: string}, description: 'One signature for each secret, separated by spaces.'}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              oneOf:
+                - $ref: '#/components/schemas/ReactionChanged'
+                - $ref: '#/components/schemas/StreamReset'
+      responses:
+        2XX: {description: The event is delivered.}
+        '410': {description: The relay stops.}
+        default: {description: 'The relay repeats the event, or moves it to the dead-letter file. The relay obeys Retry-After, and follows no redirect.'}
 components:
   securitySchemes:
     token:
@@ -162,6 +186,27 @@ components:
       description: "urn:likewise:problem:deadline-exceeded. The call did not finish before its deadline."
       content: *problem
   schemas:
+    Change: {} # the generator replaces this schema with the message's schema
+    ReactionChanged:
+      description: A relay's event for one change.
+      type: object
+      required: [type, timestamp, data]
+      properties:
+        type: {type: string, enum: [reaction.changed]}
+        timestamp: {type: string, format: date-time}
+        data: {$ref: '#/components/schemas/Change'}
+    StreamReset:
+      description: A relay's event for a gap, after a restore or an expired cursor. A consumer with a copy of the reactions must build the copy again.
+      type: object
+      required: [type, timestamp, data]
+      properties:
+        type: {type: string, enum: [stream.reset]}
+        timestamp: {type: string, format: date-time}
+        data:
+          type: object
+          required: [asOf]
+          properties:
+            asOf: {type: string, format: date-time, description: The time up to which the relay had read the log.}
     Problem:
       description: An error, in the format of RFC 9457.
       type: object

@@ -27,6 +27,7 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 	doc.Servers = common.Servers
 	doc.Security = common.Security
 	doc.Tags = common.Tags
+	doc.Extensions = common.Extensions
 
 	messages := doc.Components.Schemas
 	doc.Components = common.Components

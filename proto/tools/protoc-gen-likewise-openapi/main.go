@@ -96,7 +96,7 @@ func clearStyle(node *yaml.Node) {
 
 // sortSections puts the document's top-level keys in the conventional OpenAPI order.
 func sortSections(root *yaml.Node) {
-	order := []string{"openapi", "info", "servers", "security", "tags", "paths", "components"}
+	order := []string{"openapi", "info", "servers", "security", "tags", "paths", "x-webhooks", "components"}
 	pairs := slices.Collect(slices.Chunk(root.Content, 2))
 	slices.SortStableFunc(pairs, func(a, b []*yaml.Node) int {
 		return slices.Index(order, a[0].Value) - slices.Index(order, b[0].Value)
