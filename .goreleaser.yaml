@@ -43,6 +43,7 @@ nfpms:
       - {src: deploy/debian/likewise.service, dst: /usr/lib/systemd/system/likewise.service, file_info: {mode: 0644}}
       - {src: deploy/debian/likewise-backup.service, dst: /usr/lib/systemd/system/likewise-backup.service, file_info: {mode: 0644}}
       - {src: deploy/debian/likewise-backup.timer, dst: /usr/lib/systemd/system/likewise-backup.timer, file_info: {mode: 0644}}
+      - {src: deploy/debian/likewise-relay@.service, dst: /usr/lib/systemd/system/likewise-relay@.service, file_info: {mode: 0644}}
       - {src: deploy/debian/likewise.env, dst: /etc/likewise/likewise.env, type: config, file_info: {mode: 0600}}
       - {src: deploy/debian/backup, dst: /usr/share/likewise/backup, file_info: {mode: 0755}}
       - {src: deploy/debian/likewise-admin, dst: /usr/sbin/likewise-admin, file_info: {mode: 0755}}

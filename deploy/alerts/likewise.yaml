@@ -201,6 +201,31 @@ groups:
           summary: an open transaction keeps dead rows on PostgreSQL's primary, and writes slow down
           runbook_url: deploy/docs/alerts.md#likewiseoldsnapshot
 
+      # A relay that has exited reports no lag.
+      - alert: LikewiseRelayDown
+        expr: up{job="likewise-relay"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape the relay {{ $labels.instance }}"
+          runbook_url: deploy/docs/alerts.md#likewiserelaydown
+
+      - alert: LikewiseRelayLags
+        expr: likewise_relay_lag_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the relay {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the writes"
+          runbook_url: deploy/docs/alerts.md#likewiserelaylags
+
+      - alert: LikewiseRelayDeadLetters
+        expr: likewise_relay_dead_letters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the relay {{ $labels.instance }} has set {{ $value }} events aside"
+          runbook_url: deploy/docs/alerts.md#likewiserelaydeadletters
+
   # Two primaries split the writes, so this rule runs often and has no "for". The nodes have already ruled out a failover.
   - name: likewise-primaries
     interval: 5s

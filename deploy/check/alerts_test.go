@@ -98,7 +98,10 @@ func (c alertCases) promtoolTest(name string, phases []phase, checks ...any) any
 	var input []any
 	for series := range c.Healthy {
 		for _, node := range []string{"a", "b"} {
-			labels := fmt.Sprintf(`{job="likewise", region="eu", instance=%q, `, node)
+			labels := fmt.Sprintf(`{region="eu", instance=%q, `, node)
+			if !strings.Contains(series, "job=") {
+				labels += `job="likewise", `
+			}
 			input = append(input, map[string]string{"series": strings.Replace(series, "{", labels, 1), "values": c.samples(series, node, phases)})
 		}
 	}

@@ -38,7 +38,7 @@ func TestKubernetesAPIServerAcceptsGuideAndOverlays(t *testing.T) {
 	// The namespaces warn about a pod template that violates the Pod Security Standard "restricted".
 	dryRun := []string{"apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--filename=-"}
 	for i, folders := range [][]string{
-		{"postgres", "monitoring"},
+		{"postgres", "relay", "monitoring"},
 		{"regions/eu", "regions/us", "regions/ap", "prepare", "monitoring/cockroachdb"},
 	} {
 		run(t, blocks[i][1], "env", "--chdir=../..", "bash", "-e")

@@ -5,10 +5,13 @@ package check
 import (
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,9 +24,9 @@ import (
 // eachTarget runs a subtest for each folder of ../k8s that an operator applies, and that has pods.
 func eachTarget(t *testing.T, test func(*testing.T, manifests)) {
 	t.Helper()
-	for _, folder := range append(overlays(t), "prepare") {
+	for _, folder := range append(overlays(t), "prepare", "relay") {
 		t.Run(folder, func(t *testing.T) {
-			m := manifests(decode[resource](t, kustomize(t, folder)))
+			m := loadManifests(t, folder)
 			require.NotEmpty(t, m.pods())
 			test(t, m)
 		})
@@ -66,7 +69,9 @@ func TestKubernetesEnvironmentVariablesMatchLikewiseFlags(t *testing.T) {
 		for name, pod := range m.pods() {
 			c := pod.Spec.Containers[0]
 			if env := m.environment(t, c); strings.Contains(c.Image, "likewise") {
-				requireValidFlags(t, c.Args[0], env, secretsDir)
+				if c.Args[0] != "relay" { // TestKubernetesPodsServeLikeOnPostgreSQL runs the relay
+					requireValidFlags(t, c.Args[0], env, secretsDir)
+				}
 				require.Equal(t, new(false), pod.Spec.EnableServiceLinks, "the Service likewise would add LIKEWISE_ variables to %s", name)
 				checked++
 			}
@@ -75,13 +80,14 @@ func TestKubernetesEnvironmentVariablesMatchLikewiseFlags(t *testing.T) {
 	})
 }
 
-// R48: the Job and three pods run as processes, with loopback addresses in place of the pods' addresses.
+// R48: the Job, three nodes and the relay run as processes, with loopback addresses in place of the pods' addresses.
 func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
-	m := manifests(decode[resource](t, kustomize(t, "postgres")))
+	m := loadManifests(t, "postgres", "relay")
 	binary, database := testcluster.Binary(t), storagetest.EmptyURL(t)
 	// envArgs returns the arguments for the program env, which lets a later variable replace an earlier variable.
 	envArgs := func(pod string, replaced map[string]string) (args []string) {
+		args = []string{"--chdir", t.TempDir()}
 		c := m.pods()[pod].Spec.Containers[0]
 		for name, value := range m.environment(t, c) {
 			args = append(args, name+"="+value)
@@ -95,10 +101,12 @@ func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
 
 	secrets, seed := filepath.Join(runPrepare(t), "secrets"), testcluster.FreeAddr(t)
 	var nodes []string
+	var ops string
 	for i, gossip := range []string{seed, testcluster.FreeAddr(t), testcluster.FreeAddr(t)} {
 		api, peer := testcluster.FreeAddr(t), testcluster.FreeAddr(t)
+		ops = testcluster.FreeAddr(t)
 		requireRunning := start(t, "env", envArgs("likewise", map[string]string{
-			"NAME": fmt.Sprint("eu-", i), "LISTEN": api, "OPS_LISTEN": testcluster.FreeAddr(t), "JOIN": seed,
+			"NAME": fmt.Sprint("eu-", i), "LISTEN": api, "OPS_LISTEN": ops, "JOIN": seed,
 			"GOSSIP_LISTEN": gossip, "GOSSIP_ADVERTISE": gossip, "PEER_LISTEN": peer, "PEER_ADVERTISE": peer,
 			"PEER_CA": secrets + "/ca.pem", "PEER_CERT": secrets + "/node.pem", "PEER_KEY": secrets + "/node.key",
 		})...)
@@ -113,13 +121,21 @@ func TestKubernetesPodsServeLikeOnPostgreSQL(t *testing.T) {
 	}
 	call("set", "cat", "like", "--user", "alice", "--addr", nodes[2])
 	require.Contains(t, call("get", "cat", "--user", "alice", "--json", "--addr", nodes[0]), `"LIKE"`)
+
+	var delivered atomic.Bool
+	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { delivered.Store(true) }))
+	defer webhook.Close()
+
+	relay := envArgs("likewise-relay", map[string]string{"ADDR": ops, "TO": webhook.URL, "WEBHOOK_SECRET": sampleKey})
+	start(t, "env", append(relay, "--from=oldest", "--metrics-listen=127.0.0.1:0")...)
+	wait.Until(t, "the relay delivers the like", delivered.Load)
 }
 
 // No port is open to every source, and the policies name each port of the nodes. The nodes trust no network by default.
 func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
 	t.Parallel()
 	for _, folder := range overlays(t) {
-		m := manifests(decode[resource](t, kustomize(t, folder)))
+		m := loadManifests(t, folder)
 		nodes := m.pods()["likewise"]
 		require.Equal(t, "none", m.environment(t, nodes.Spec.Containers[0])["LIKEWISE_TRUSTED_PROXIES"], folder)
 
@@ -149,11 +165,10 @@ func TestKubernetesNetworkPoliciesCoverEveryPort(t *testing.T) {
 func TestKubernetesSelectorsMatchPods(t *testing.T) {
 	t.Parallel()
 	for _, folder := range overlays(t) {
-		text := slices.Concat(kustomize(t, folder), []byte("---\n"), kustomize(t, "monitoring"))
+		m := loadManifests(t, folder, "relay", "monitoring")
 		if folder != "postgres" {
-			text = slices.Concat(text, []byte("---\n"), kustomize(t, "monitoring/cockroachdb"))
+			m = append(m, loadManifests(t, "monitoring/cockroachdb")...)
 		}
-		m := manifests(decode[resource](t, text))
 		for _, r := range m {
 			if r.Spec.Selector == nil {
 				continue

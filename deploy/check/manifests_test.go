@@ -80,6 +80,14 @@ func kustomize(t *testing.T, folder string) []byte {
 	return run(t, nil, "kubectl", "kustomize", filepath.Join("../k8s", folder))
 }
 
+// loadManifests returns the resources of folders of ../k8s.
+func loadManifests(t *testing.T, folders ...string) (m manifests) {
+	for _, folder := range folders {
+		m = append(m, decode[resource](t, kustomize(t, folder))...)
+	}
+	return m
+}
+
 // overlays returns the folders that deploy a region, relative to ../k8s.
 func overlays(t *testing.T) []string {
 	t.Helper()

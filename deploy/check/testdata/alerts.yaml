@@ -37,6 +37,9 @@ healthy:
   likewise_retention_lag_seconds{}: 3600
   likewise_retention_failures_total{}: 0
   likewise_erasure_pending_seconds{}: 86400
+  up{job="likewise-relay"}: 1
+  likewise_relay_lag_seconds{}: 600
+  likewise_relay_dead_letters{}: 0
 
 # No alert may fire during or after these events.
 routine:
@@ -81,6 +84,8 @@ routine:
       set: &peer-is-away
         likewise_routing_seeds_missing{}: 1
         likewise_projection_lag_seconds{}: 15
+        up{job="likewise-relay"}: 0
+        likewise_relay_lag_seconds{}: 660
     - for: 15s # The old process is still in gossip, and the first fetch of the keys fails.
       set:
         likewise_routing_name_conflicts{}: 1
@@ -155,3 +160,9 @@ faults:
     {alerts: [LikewiseErasureLags], fires: 5m, stops: 0s, set: {'likewise_erasure_pending_seconds{}': 86401}}
   a transaction stays open:
     {alerts: [LikewiseOldSnapshot], fires: 2m, stops: 0s, set: {'likewise_storage_oldest_snapshot_seconds{}': 61}}
+  a relay has exited:
+    {alerts: [LikewiseRelayDown], fires: 3m, stops: 0s, set: {'up{job="likewise-relay"}': 0}}
+  a relay's target is down:
+    {alerts: [LikewiseRelayLags], fires: 5m, stops: 0s, set: {'likewise_relay_lag_seconds{}': 601}}
+  a webhook refuses an event:
+    {alerts: [LikewiseRelayDeadLetters], fires: 5m, stops: 0s, set: {'likewise_relay_dead_letters{}': 1}}

@@ -9,8 +9,9 @@ scrape_configs:
       - {role: pod, namespaces: {names: [likewise-eu, likewise-us, likewise-ap]}}
     relabel_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
-        regex: likewise;ops
+        regex: likewise;ops|likewise-relay;metrics
         action: keep
+      - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], target_label: job}
       - {source_labels: [__meta_kubernetes_namespace], regex: likewise-(.+), target_label: region}
       - {source_labels: [__meta_kubernetes_pod_name], target_label: instance}
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -11,6 +12,22 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 )
+
+// A relay runs for longer than a token is valid.
+func TestNodeSignsNewTokenAfterExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, err := NodeFlags{Addr: "node:8180"}.Connect(OpsPort, "anna")
+		require.NoError(t, err)
+
+		<-time.After(24 * time.Hour)
+
+		want, err := SigningFlags{}.Mint("anna", time.Hour)
+		require.NoError(t, err)
+		token, err := node.token()
+		require.NoError(t, err)
+		require.Equal(t, want, token)
+	})
+}
 
 func TestExplainPrintsRequestIDOnlyForFailuresOfTheNode(t *testing.T) {
 	t.Parallel()
