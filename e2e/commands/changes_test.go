@@ -3,9 +3,11 @@ package commands
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http/httptest"
 	"os"
+	"path"
 	"regexp"
 	"testing"
 
@@ -14,6 +16,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/proto/openapi"
 	"likewise/storage/storagetest"
 )
 
@@ -73,12 +76,16 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	f := newRelayFixture(t, acceptAll)
 	conn := storagetest.Conn(t, f.database)
 
+	// The first relay gets a link to the missing cursor file. The later relays name the file itself.
+	link := f.cursorFile + "-link"
+	require.NoError(t, os.Symlink("cursor", link))
+
 	requireLike(t, f.node, "cat", "early")
-	relay := f.start(t, "--metrics-listen", "127.0.0.1:0")
+	relay := f.start(t, "--cursor-file", link, "--metrics-listen", "127.0.0.1:0")
 	requireLike(t, f.node, "cat", "anna")
 	f.await(t, "anna")
 	require.Len(t, f.accepted(), 1, "--from now skips the earlier change")
-	require.Equal(t, "reaction.changed", f.accepted()[0].Type)
+	requireDocumented(t, apiSchema{Ref: "ReactionChanged"}, f.accepted()[0].body)
 
 	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(relay.log.String())[1]
 	require.Contains(t, metricsAt(t, addr), "\nlikewise_relay_lag_seconds ")
@@ -107,5 +114,35 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	requireLike(t, f.node, "cat", "kept")
 	f.start(t, "--continue-at-oldest")
 	f.await(t, "kept")
-	require.Equal(t, "stream.reset", f.accepted()[before].Type)
+	requireDocumented(t, apiSchema{Ref: "StreamReset"}, f.accepted()[before].body)
+}
+
+// apiSchema is a schema of the OpenAPI document.
+type apiSchema struct {
+	Ref        string `json:"$ref"`
+	Enum       []json.RawMessage
+	Properties map[string]apiSchema
+}
+
+// requireDocumented requires that a JSON value has exactly the fields of its schema, and only documented enum values.
+func requireDocumented(t *testing.T, want apiSchema, value json.RawMessage) {
+	if want.Ref != "" {
+		var document struct {
+			Components struct{ Schemas map[string]apiSchema }
+		}
+		require.NoError(t, json.Unmarshal(openapi.JSON, &document))
+		want = document.Components.Schemas[path.Base(want.Ref)]
+	}
+	if want.Enum != nil {
+		require.Contains(t, want.Enum, value)
+	}
+
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(value, &fields) // a string has no fields
+	require.Len(t, fields, len(want.Properties))
+
+	for name, field := range fields {
+		require.Contains(t, want.Properties, name)
+		requireDocumented(t, want.Properties[name], field)
+	}
 }

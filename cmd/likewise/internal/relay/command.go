@@ -40,6 +40,9 @@ Example:
 
 // Run delivers changes until ctx ends.
 func (c *Command) Run(ctx context.Context, std cli.Streams) error {
+	c.CursorFile = resolveLinks(c.CursorFile)
+	c.DeadLetterFile = resolveLinks(c.DeadLetterFile)
+
 	log := cli.NewLogger(std.Err, "json", zap.InfoLevel)
 	openTarget, err := c.parseTarget(log)
 	if err != nil {

@@ -31,6 +31,25 @@ func (c *checkpoint) read(path string) error {
 	return nil
 }
 
+// resolveLinks follows symbolic links to a file, which need not exist yet. Without this step, each link would have its
+// own lock, and replaceFile would replace the link. The caller notices a wrong path when it opens the file.
+func resolveLinks(path string) string {
+	for range 40 { // Linux follows at most 40 links
+		target, err := os.Readlink(path)
+		if err != nil {
+			break
+		}
+
+		if !filepath.IsAbs(target) {
+			dir, _ := filepath.EvalSymlinks(filepath.Dir(path)) // the folder exists, because it holds the link
+			target = filepath.Join(dir, target)
+		}
+		path = target
+	}
+
+	return path
+}
+
 // lockFile excludes other processes until the caller closes the returned file, or the process ends.
 // A lock needs its own file, because replaceFile would replace a locked file with an unlocked file.
 func lockFile(path string, flags int) (*os.File, error) {

@@ -47,6 +47,8 @@ func (c *Resend) Run(ctx context.Context, std cli.Streams) error {
 	}
 	defer target.Close()
 
+	c.DeadLetterFile = resolveLinks(c.DeadLetterFile)
+
 	var stat syscall.Stat_t
 	if err := syscall.Stat(c.DeadLetterFile, &stat); err != nil {
 		return cli.WrapFlag("dead-letter-file", err)
