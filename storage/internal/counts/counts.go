@@ -235,10 +235,13 @@ func (q *countQuery) setAsOf(c *storage.CountShards, asOf, projected pgtype.Time
 		return errNoAsOf
 	}
 
+	snapshotTime := asOf.Time.Add(-q.clockUncertainty)
 	if projected.Valid {
-		c.ProjectionLag = max(0, asOf.Time.Sub(projected.Time))
+		// The primary and a follower must give one cursor the same as-of, so both subtract only the clock offset.
+		countedUntil := projected.Time.Add(-q.db.ClockOffset)
+		c.ProjectionLag = max(0, snapshotTime.Sub(countedUntil))
 	}
-	c.AsOf = asOf.Time.Add(-q.clockUncertainty - c.ProjectionLag)
+	c.AsOf = snapshotTime.Add(-c.ProjectionLag)
 	c.Source = q.source
 	return nil
 }
