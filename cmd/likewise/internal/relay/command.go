@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -64,7 +65,10 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 
 	relay.continueAtOldest = c.ContinueAtOldest
 	relay.deadLetters = deadLetterFile(c.DeadLetterFile)
-	if c.DeadLetterFile == c.CursorFile {
+
+	cursorInfo, _ := os.Stat(c.CursorFile)
+	deadLetterInfo, _ := os.Stat(c.DeadLetterFile) // nil if the file is missing
+	if os.SameFile(cursorInfo, deadLetterInfo) {
 		return cli.Usagef("--dead-letter-file: name another file than --cursor-file")
 	}
 	if c.DeadLetterFile != "" {

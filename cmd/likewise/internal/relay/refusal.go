@@ -69,7 +69,7 @@ func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
 		default:
 			failures.Record(err)
 			r.suspects[event.ID] = suspect{r.delivered, true}
-			if err := r.lookAhead(ctx, event, later, time.Now().Add(pauses.NextBackOff())); err != nil {
+			if err := r.lookAhead(ctx, event, later, pauses.NextBackOff()); err != nil {
 				return err
 			}
 		}
@@ -102,8 +102,8 @@ func (r *Relay) setAside(event Event, refusal error) error {
 }
 
 // lookAhead sends the events after a refused event, until the receiver accepts one. At the end of the log, it waits for
-// new changes until the deadline. It reads with a copy of the reader, so the relay later reads the same changes again.
-func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, deadline time.Time) (err error) {
+// new changes during the pause. It reads with a copy of the reader, so the relay later reads the same changes again.
+func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, pause time.Duration) (err error) {
 	reader := *r.reader
 	reader.CaughtUp = false
 	blocked := map[string]bool{refused.key(): true} // a change must not overtake a change of the same key
@@ -134,8 +134,11 @@ func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, de
 			}
 		}
 
-		if reader.CaughtUp && time.Now().After(deadline) {
-			return nil
+		if reader.CaughtUp {
+			if pause <= 0 {
+				return nil
+			}
+			pause -= pollInterval // the reader sleeps this long before the next page
 		}
 
 		events, err = nextEvents(ctx, &reader)

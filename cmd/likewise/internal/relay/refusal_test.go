@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
 )
 
 // R27: the receiver always refuses an id that ends with "!". An id's first letter is its key, and a page has two events.
@@ -64,4 +66,25 @@ func TestRefusalExcludesStatusesAboutReceiver(t *testing.T) {
 	for _, status := range []int{401, 410, 429, 502, 503, 504} {
 		require.False(t, isRefusal(statusError{status: status}), status)
 	}
+}
+
+// One pass over the backlog takes longer than the backoff.
+func TestRelayPausesAfterSlowRefusals(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.write("a", "b", "c")
+
+		posts := 0
+		f.reply = func(string) error {
+			posts++
+			storage.Sleep(t.Context(), 25*time.Second)
+			return statusError{errors.New("refused"), http.StatusInternalServerError}
+		}
+
+		r := f.open(t, Position{})
+		r.deadLetters = deadLetterFile(f.path + ".dead")
+		require.NoError(t, f.run(t, r, 75*time.Second+time.Millisecond))
+		require.Equal(t, 3, posts)
+	})
 }
