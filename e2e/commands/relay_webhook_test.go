@@ -15,7 +15,7 @@ func TestRelayAuthenticatesAndObeysReceiver(t *testing.T) {
 
 	arrivals := make(chan time.Time, 3)
 	f := newRelayFixture(t, func(post delivery) int {
-		assert.NoError(t, post.verify(secondSecret))
+		assert.NoError(t, post.verify(secondSecret)) //nolint:testifylint // require must not run in the server's goroutine
 		assert.Equal(t, "Bearer hidden, a:b", post.request.Header.Get("Authorization"))
 		assert.Equal(t, "site.example/hidden", post.request.Host+post.request.RequestURI)
 
