@@ -36,7 +36,7 @@ func (*Command) Help() string {
 or target without end. If a restore has lost delivered changes, send the event stream.reset and continue.
 
 Example:
-  likewise relay --cursor-file mail.cursor --cause user --to https://example.com/hooks/likes`
+  likewise relay --cursor-file mail.cursor --dead-letter-file mail.dead --to https://example.com/hooks/likes`
 }
 
 // Run delivers changes until ctx ends.

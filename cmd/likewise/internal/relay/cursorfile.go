@@ -12,10 +12,10 @@ import (
 // checkpoint is the content of a cursor file.
 type checkpoint struct {
 	Position
-	// Finished has the ids of the events after Position that are delivered or set aside. A number of events would not
+	// Finished has the ids of the events after Position that are delivered or set aside. A count of events would not
 	// suffice, because the same cursor gives another page after new writes.
 	Finished map[string]bool `json:"finished,omitempty"`
-	// Seen is the cursor after a page from which the relay has sent such events. It reveals a restore that loses the page.
+	// Seen is the cursor after a page with events in Finished. The node refuses this cursor if a restore has lost the page.
 	Seen string `json:"seen,omitempty"`
 }
 

@@ -39,9 +39,10 @@ func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
 	pauses := newBackOff()
 	failures := failurelog.New(r.reader.Log, "the receiver refuses an event: retrying", "the receiver has accepted the event")
 
-	missing := confirmations
+	refusalsLeft := confirmations
 	if r.suspects[event.ID].refused {
-		missing = 1 // the event follows a confirmed bad event, and good events may wait behind many such events
+		// The receiver has already refused this event in lookAhead. More POSTs for each bad event would delay the good events.
+		refusalsLeft = 1
 	}
 
 	for ctx.Err() == nil {
@@ -61,14 +62,14 @@ func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
 			storage.Sleep(ctx, pauses.NextBackOff())
 
 		case isSuspect && r.delivered > known.delivered:
-			missing--
-			if missing == 0 {
+			refusalsLeft--
+			if refusalsLeft == 0 {
 				return r.setAside(event, err)
 			}
 
 		default:
 			failures.Record(err)
-			r.suspects[event.ID] = suspect{r.delivered, true}
+			r.suspects[event.ID] = suspect{delivered: r.delivered, refused: true}
 			if err := r.lookAhead(ctx, event, later, pauses.NextBackOff()); err != nil {
 				return err
 			}

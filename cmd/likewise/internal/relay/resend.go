@@ -130,7 +130,7 @@ func (r *resender) send(ctx context.Context, lines []string) error {
 	return nil
 }
 
-// parseEvent returns the event that has a body. The event's change has only the fields of the key.
+// parseEvent parses a line of a dead-letter file. The event's change has only the video's id and the user's id.
 func parseEvent(text string) (Event, error) {
 	var parsed struct {
 		Data struct{ ID, VideoID, UserID string }
