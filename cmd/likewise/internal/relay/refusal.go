@@ -25,9 +25,17 @@ const (
 
 // suspect describes an event that the receiver has refused, or that waits behind a refused event of the same key.
 type suspect struct {
-	delivered int // the value of Relay.delivered when the event became a suspect
 	refused   bool
+	delivered int // the value of Relay.delivered at the event's first refusal
+
+	// waited is true if an earlier event of the same key has held this event back. If that earlier event is set aside, the
+	// key's order is already lost, so this event holds back no other. Otherwise each like and undo of a bad id would need
+	// its own good event as proof.
+	waited bool
 }
+
+// acceptedSince reports whether the receiver has refused the suspect, and has accepted another event since.
+func (r *Relay) acceptedSince(s suspect) bool { return s.refused && r.delivered > s.delivered }
 
 // deliver sends a batch until the target accepts it, or until the batch is in the dead-letter file. Only a webhook
 // refuses a batch, and a webhook's batch is one event. later is the rest of the page.
@@ -54,14 +62,14 @@ func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
 			return err
 		}
 
-		known, isSuspect := r.suspects[event.ID]
+		known := r.suspects[event.ID]
 		switch {
 		case r.deadLetters == "" || event.Change == nil:
 			failures.Record(err, zap.String("advice", "later events wait: correct the receiver, "+
 				"or give --dead-letter-file, which sets aside any refused event except stream.reset"))
 			storage.Sleep(ctx, pauses.NextBackOff())
 
-		case isSuspect && r.delivered > known.delivered:
+		case r.acceptedSince(known):
 			refusalsLeft--
 			if refusalsLeft == 0 {
 				return r.setAside(event, err)
@@ -69,7 +77,7 @@ func (r *Relay) deliver(ctx context.Context, batch, later []Event) error {
 
 		default:
 			failures.Record(err)
-			r.suspects[event.ID] = suspect{delivered: r.delivered, refused: true}
+			r.suspects[event.ID] = suspect{refused: true, delivered: r.delivered, waited: known.waited}
 			if err := r.lookAhead(ctx, event, later, pauses.NextBackOff()); err != nil {
 				return err
 			}
@@ -107,7 +115,7 @@ func (r *Relay) setAside(event Event, refusal error) error {
 func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, pause time.Duration) (err error) {
 	reader := *r.reader
 	reader.CaughtUp = false
-	blocked := map[string]bool{refused.key(): true} // a change must not overtake a change of the same key
+	blocked := map[string]bool{refused.key(): !r.suspects[refused.ID].waited} // a change must not overtake a change of the same key
 
 	for {
 		for _, event := range events {
@@ -115,23 +123,10 @@ func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, pa
 				continue
 			}
 
-			known, isSuspect := r.suspects[event.ID]
-			if !isSuspect {
-				known.delivered = r.delivered
-			}
-
-			due := !known.refused || rand.N(len(r.suspects)) < retriedSuspects //nolint:gosec // a sample
-			if due && !blocked[event.key()] {
-				r.state.Seen = reader.Position.Cursor
-				if err := r.send(ctx, []Event{event}); !isRefusal(err) {
-					return err
-				}
-				known.refused = true
-			}
-
-			if isSuspect || len(r.suspects) < maxSuspects {
-				r.suspects[event.ID] = known
-				blocked[event.key()] = true
+			r.state.Seen = reader.Position.Cursor
+			accepted, err := r.probe(ctx, event, blocked)
+			if accepted || err != nil {
+				return err
 			}
 		}
 
@@ -147,4 +142,33 @@ func (r *Relay) lookAhead(ctx context.Context, refused Event, events []Event, pa
 			return err
 		}
 	}
+}
+
+// probe sends one event for lookAhead, unless the event must wait. blocked holds the keys whose later events must wait.
+func (r *Relay) probe(ctx context.Context, event Event, blocked map[string]bool) (accepted bool, _ error) {
+	known, isSuspect := r.suspects[event.ID]
+	due := !known.refused || r.acceptedSince(known) || rand.N(len(r.suspects)) < retriedSuspects //nolint:gosec // a sample
+
+	if blocked[event.key()] {
+		known.waited = true
+	} else if due {
+		err := r.send(ctx, []Event{event})
+		if !isRefusal(err) {
+			return err == nil, err
+		}
+		if r.acceptedSince(known) {
+			return false, r.setAside(event, err)
+		}
+
+		known.refused = true
+		known.delivered = r.delivered
+	}
+
+	if isSuspect || len(r.suspects) < maxSuspects {
+		r.suspects[event.ID] = known
+		if !known.waited {
+			blocked[event.key()] = true
+		}
+	}
+	return false, nil
 }
