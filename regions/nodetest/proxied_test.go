@@ -146,6 +146,9 @@ func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 	for _, n := range []*node{startNode(t, "no-origins"), startNode(t, "one-origin", cacheForOneSecond)} {
 		send := func(method, origin string) int {
 			header := map[string]string{"Origin": origin, "Access-Control-Request-Method": "PUT"}
+			if origin == "https://same-origin.example" {
+				header["Sec-Fetch-Site"] = "same-origin" // as a browser does
+			}
 			n.rest(t, restCall{Method: method, Path: catReaction, Header: header})
 			return n.logs.FilterMessageSnippet("--cors-origins").Len()
 		}
