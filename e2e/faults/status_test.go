@@ -83,5 +83,5 @@ func TestStatusNamesDatabaseOutage(t *testing.T) {
 	parallelIfShort(t)
 	f := start(t, cluster.Config{})
 	require.NoError(t, f.proxy.Close())
-	awaitStatus(t, f.Cluster, 1, `\APROBLEM +eu-1: the database accepts no writes: send heartbeat`, `^PROBLEM +eu-1 cannot read the database`, ` eu-1 +ready `)
+	awaitStatus(t, f.Cluster, 1, `\APROBLEM +eu-1: the database accepts no writes: send heartbeat`, `^PROBLEM +eu-1 cannot read the database`, `^node +eu-1, ready`)
 }
