@@ -24,6 +24,7 @@ import (
 	"likewise/regions/status"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/moderation"
 	"likewise/storage/reconcile"
 )
 
@@ -162,6 +163,8 @@ type Deps struct {
 	ReadOwn api.OwnReader
 	// ReadChanges serves ListChanges. Set it to changes.Reader.List. If it is nil, the node has no ChangeService.
 	ReadChanges api.ChangeReader
+	// Ranker serves ListTopVideos and ListNetworks.
+	Ranker *moderation.Ranker
 	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, the node rejects these calls.
 	Reconciler reconcile.Reconciler
 	// UserData serves the calls that list and export reactions. Set it to the sqlstore.Store.

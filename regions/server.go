@@ -133,6 +133,7 @@ func (s *Server) apiConfig() api.Config {
 		UserData:              s.deps.UserData,
 		Eraser:                s.deps.Eraser,
 		ReadOwn:               s.deps.ReadOwn,
+		Ranker:                s.deps.Ranker,
 		Reconciler:            s.deps.Reconciler,
 		Clock:                 s.deps.Clock,
 		Audit:                 s.deps.Log.Named(AuditLogger),

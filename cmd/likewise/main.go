@@ -37,6 +37,7 @@ type commands struct {
 	Set     client.Set     `cmd:"" group:"Call a node:" help:"Set a user's reaction to a video."`
 	Get     client.Get     `cmd:"" group:"Call a node:" help:"Print a user's reaction to a video."`
 	Counts  client.Counts  `cmd:"" group:"Call a node:" help:"Print the counts of videos."`
+	Top     client.Top     `cmd:"" group:"Call a node:" help:"List the most liked or most disliked videos."`
 	Video   client.Video   `cmd:"" group:"Call a node:" help:"Show, list, disable, enable or delete videos."`
 	Changes client.Changes `cmd:"" group:"Call a node:" help:"Print the changes of reactions as JSON lines."`
 	Token   client.Token   `cmd:"" group:"Call a node:" help:"Sign a bearer token."`

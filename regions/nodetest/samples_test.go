@@ -50,6 +50,8 @@ func accessCases(counts auth.Access) []accessCase {
 		{likewisev1connect.AdminServiceListVideoStatesProcedure, `{}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListReactionsProcedure, `{"videoId":"cat"}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListTopVideosProcedure, `{"limit":-1}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListNetworksProcedure, `{"continuationToken":"\u0000"}`, auth.AccessAdmin},
 		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403
 		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
 		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},

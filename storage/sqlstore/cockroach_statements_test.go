@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/moderation"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
 	"likewise/storage/schema"
@@ -54,6 +55,8 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	require.NoError(t, err)
 	requireExact(t, s, "cat", storage.Tally{Likes: 1})
 	_, err = s.Videos(ctx, "a", 10)
+	require.NoError(t, err)
+	_, err = moderation.NewRanker(s).Top(ctx, moderation.TopRequest{})
 	require.NoError(t, err)
 	_, err = s.DB.Now(ctx)
 	require.NoError(t, err)

@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -94,6 +95,21 @@ func (s *Store) queryFollower(ctx context.Context, name sqldb.Statement, keys re
 	rows := make([]reactionRow, len(keys.slots))
 	err := s.counts.QueryFollower(ctx, scanReactions(rows, s.counts.FollowerUncertainty()), name, keys.arguments(more)...)
 	return rows, err
+}
+
+var errNoStandby = errors.New("the region has no standby")
+
+// QueryStandby runs a statement on the region's PostgreSQL standby, with the primary's identity as one more argument.
+// It fails if the region has no usable standby.
+func (s *Store) QueryStandby(ctx context.Context, scan func(pgx.Rows) error, name sqldb.Statement, args ...any) error {
+	if s.DB.FollowerPool == nil || s.DB.SQL.Traits.FollowerReads {
+		return errNoStandby
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, s.DB.Timeouts.FollowerRead)
+	defer cancel()
+
+	return s.counts.QueryFollower(ctx, scan, name, args...)
 }
 
 // scanReactions returns a callback that fills all, which has one element for each key. A key without a result row gets

@@ -23,6 +23,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/changes"
 	"likewise/storage/erasure"
+	"likewise/storage/moderation"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
 	"likewise/storage/retention"
@@ -236,6 +237,8 @@ func (db bigDatabase) list() {
 	db.ok(db.store.ListByVideo(ctx, "video-1", sqlstore.ListEntry{}, 20))
 	db.ok(db.store.ListAll(ctx, middle))
 	require.NoError(db, transfer.ExportCounts(ctx, db.store.DB, io.Discard, "csv", func() {}))
+	db.ok(moderation.NewRanker(db.store).Top(ctx, moderation.TopRequest{}))
+	db.send("moderation_list_visitors", "user-1", "user-2", 100)
 	db.ok(db.store.Videos(ctx, "hot", 100))
 	db.ok(db.store.ListVideoStates(ctx, "video-1", 100))
 	for _, start := range []changes.Start{changes.Oldest, changes.AtTime} {
@@ -298,6 +301,7 @@ func (db bigDatabase) sendRareStatements() {
 	db.runUntil(func(context.Context) {}, "beat_heartbeat")
 	db.send("read_idle_state")
 	db.send("retention_next_expiry", 1, 1)
+	db.send("follow_sum_shards", "hot", "video-9", time.Time{}, db.store.Identity())
 	db.send("follow_position")
 	db.send("follow_page_reactions", []int64{0}, []string{"hot"}, []string{"user-0-2"}, db.store.Identity())
 	db.send("follow_reactions_with_counts", []int64{0}, []string{"hot"}, []string{"user-0-2"}, 100, db.store.Identity())

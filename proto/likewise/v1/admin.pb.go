@@ -332,6 +332,471 @@ func (x *ListedVideo) GetUpdatedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+// ListTopVideosRequest selects the videos to rank.
+type ListTopVideosRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, only videos whose ids begin with this text are ranked.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The maximum number of videos in each list: 1 to 100. The default, 0, means 10.
+	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Bypasses the cache and a lagging standby. Set it once after a clear or a merge. With
+	// asynchronous counting or on CockroachDB, the reply may still lack the latest writes. The node
+	// then bypasses its cache for later calls too, until the counts have caught up.
+	Fresh         bool `protobuf:"varint,3,opt,name=fresh,proto3" json:"fresh,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTopVideosRequest) Reset() {
+	*x = ListTopVideosRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTopVideosRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTopVideosRequest) ProtoMessage() {}
+
+func (x *ListTopVideosRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTopVideosRequest.ProtoReflect.Descriptor instead.
+func (*ListTopVideosRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListTopVideosRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListTopVideosRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListTopVideosRequest) GetFresh() bool {
+	if x != nil {
+		return x.Fresh
+	}
+	return false
+}
+
+// ListTopVideosResponse has two lists, each ordered by falling count and then by id.
+type ListTopVideosResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Videos with at least one like.
+	MostLiked []*TopVideo `protobuf:"bytes,1,rep,name=most_liked,json=mostLiked,proto3" json:"most_liked,omitempty"`
+	// Videos with at least one dislike.
+	MostDisliked []*TopVideo `protobuf:"bytes,2,rep,name=most_disliked,json=mostDisliked,proto3" json:"most_disliked,omitempty"`
+	// All compared counts include every write that was acknowledged before this time.
+	AsOf *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// Empty, unless there are too many videos to rank. Both lists are then empty, and this text names
+	// the alternatives.
+	Warning       string `protobuf:"bytes,4,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTopVideosResponse) Reset() {
+	*x = ListTopVideosResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTopVideosResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTopVideosResponse) ProtoMessage() {}
+
+func (x *ListTopVideosResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTopVideosResponse.ProtoReflect.Descriptor instead.
+func (*ListTopVideosResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListTopVideosResponse) GetMostLiked() []*TopVideo {
+	if x != nil {
+		return x.MostLiked
+	}
+	return nil
+}
+
+func (x *ListTopVideosResponse) GetMostDisliked() []*TopVideo {
+	if x != nil {
+		return x.MostDisliked
+	}
+	return nil
+}
+
+func (x *ListTopVideosResponse) GetAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AsOf
+	}
+	return nil
+}
+
+func (x *ListTopVideosResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+// TopVideo is a video and its counts.
+type TopVideo struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	VideoId  string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	Likes    int64                  `protobuf:"varint,2,opt,name=likes,proto3" json:"likes,omitempty"`
+	Dislikes int64                  `protobuf:"varint,3,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
+	// ACTIVE or DISABLED.
+	State         VideoState `protobuf:"varint,4,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopVideo) Reset() {
+	*x = TopVideo{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopVideo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopVideo) ProtoMessage() {}
+
+func (x *TopVideo) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopVideo.ProtoReflect.Descriptor instead.
+func (*TopVideo) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TopVideo) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *TopVideo) GetLikes() int64 {
+	if x != nil {
+		return x.Likes
+	}
+	return 0
+}
+
+func (x *TopVideo) GetDislikes() int64 {
+	if x != nil {
+		return x.Dislikes
+	}
+	return 0
+}
+
+func (x *TopVideo) GetState() VideoState {
+	if x != nil {
+		return x.State
+	}
+	return VideoState_VIDEO_STATE_UNSPECIFIED
+}
+
+// ListNetworksRequest names a period.
+type ListNetworksRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, only reactions at or after this time count.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// If set, only reactions before this time count.
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// The continuation_token of the previous reply, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListNetworksRequest) Reset() {
+	*x = ListNetworksRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNetworksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNetworksRequest) ProtoMessage() {}
+
+func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
+func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListNetworksRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ListNetworksRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *ListNetworksRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// ListNetworksResponse is the result of one step.
+type ListNetworksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 20 networks, the most active first.
+	Networks []*Network `protobuf:"bytes,1,rep,name=networks,proto3" json:"networks,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListNetworksResponse) Reset() {
+	*x = ListNetworksResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNetworksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNetworksResponse) ProtoMessage() {}
+
+func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
+func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListNetworksResponse) GetNetworks() []*Network {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *ListNetworksResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// Network describes the visitors that got their first token from one network on one day (UTC).
+type Network struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The beginning of these visitors' ids: "visitor:MARK:".
+	UserPrefix string `protobuf:"bytes,1,opt,name=user_prefix,json=userPrefix,proto3" json:"user_prefix,omitempty"`
+	// All their reactions in the period.
+	Total *Activity `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
+	// Up to 10 bursts, the largest first. A pause of more than 5 minutes ends a burst. A clear with
+	// the times of one burst keeps the network's earlier and later reactions.
+	Bursts        []*Activity `protobuf:"bytes,3,rep,name=bursts,proto3" json:"bursts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Network) Reset() {
+	*x = Network{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Network) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Network) ProtoMessage() {}
+
+func (x *Network) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Network.ProtoReflect.Descriptor instead.
+func (*Network) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Network) GetUserPrefix() string {
+	if x != nil {
+		return x.UserPrefix
+	}
+	return ""
+}
+
+func (x *Network) GetTotal() *Activity {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *Network) GetBursts() []*Activity {
+	if x != nil {
+		return x.Bursts
+	}
+	return nil
+}
+
+// Activity counts a network's reactions in a range of time.
+type Activity struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reactions int64                  `protobuf:"varint,1,opt,name=reactions,proto3" json:"reactions,omitempty"`
+	Visitors  int64                  `protobuf:"varint,2,opt,name=visitors,proto3" json:"visitors,omitempty"`
+	// The time of the first reaction, rounded down to a whole second.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The first whole second after the last reaction.
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Activity) Reset() {
+	*x = Activity{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Activity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Activity) ProtoMessage() {}
+
+func (x *Activity) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Activity.ProtoReflect.Descriptor instead.
+func (*Activity) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Activity) GetReactions() int64 {
+	if x != nil {
+		return x.Reactions
+	}
+	return 0
+}
+
+func (x *Activity) GetVisitors() int64 {
+	if x != nil {
+		return x.Visitors
+	}
+	return 0
+}
+
+func (x *Activity) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *Activity) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
 // VerifyVideoRequest names the video to verify.
 type VerifyVideoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -343,7 +808,7 @@ type VerifyVideoRequest struct {
 
 func (x *VerifyVideoRequest) Reset() {
 	*x = VerifyVideoRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -355,7 +820,7 @@ func (x *VerifyVideoRequest) String() string {
 func (*VerifyVideoRequest) ProtoMessage() {}
 
 func (x *VerifyVideoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -368,7 +833,7 @@ func (x *VerifyVideoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyVideoRequest.ProtoReflect.Descriptor instead.
 func (*VerifyVideoRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VerifyVideoRequest) GetVideoId() string {
@@ -398,7 +863,7 @@ type VerifyVideoResponse struct {
 
 func (x *VerifyVideoResponse) Reset() {
 	*x = VerifyVideoResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	mi := &file_likewise_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -410,7 +875,7 @@ func (x *VerifyVideoResponse) String() string {
 func (*VerifyVideoResponse) ProtoMessage() {}
 
 func (x *VerifyVideoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	mi := &file_likewise_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -423,7 +888,7 @@ func (x *VerifyVideoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyVideoResponse.ProtoReflect.Descriptor instead.
 func (*VerifyVideoResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VerifyVideoResponse) GetShown() *Counts {
@@ -465,7 +930,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	mi := &file_likewise_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +942,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	mi := &file_likewise_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +955,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Tally) GetLikes() int64 {
@@ -525,7 +990,7 @@ type Drift struct {
 
 func (x *Drift) Reset() {
 	*x = Drift{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	mi := &file_likewise_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +1002,7 @@ func (x *Drift) String() string {
 func (*Drift) ProtoMessage() {}
 
 func (x *Drift) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	mi := &file_likewise_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +1015,7 @@ func (x *Drift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drift.ProtoReflect.Descriptor instead.
 func (*Drift) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Drift) GetCounterSlot() int64 {
@@ -596,7 +1061,7 @@ type ListRepairsRequest struct {
 
 func (x *ListRepairsRequest) Reset() {
 	*x = ListRepairsRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	mi := &file_likewise_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +1073,7 @@ func (x *ListRepairsRequest) String() string {
 func (*ListRepairsRequest) ProtoMessage() {}
 
 func (x *ListRepairsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	mi := &file_likewise_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +1086,7 @@ func (x *ListRepairsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRepairsRequest.ProtoReflect.Descriptor instead.
 func (*ListRepairsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListRepairsRequest) GetVideoId() string {
@@ -657,7 +1122,7 @@ type ListRepairsResponse struct {
 
 func (x *ListRepairsResponse) Reset() {
 	*x = ListRepairsResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	mi := &file_likewise_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +1134,7 @@ func (x *ListRepairsResponse) String() string {
 func (*ListRepairsResponse) ProtoMessage() {}
 
 func (x *ListRepairsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	mi := &file_likewise_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +1147,7 @@ func (x *ListRepairsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRepairsResponse.ProtoReflect.Descriptor instead.
 func (*ListRepairsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListRepairsResponse) GetRepairs() []*Repair {
@@ -715,7 +1180,7 @@ type Repair struct {
 
 func (x *Repair) Reset() {
 	*x = Repair{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	mi := &file_likewise_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +1192,7 @@ func (x *Repair) String() string {
 func (*Repair) ProtoMessage() {}
 
 func (x *Repair) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	mi := &file_likewise_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +1205,7 @@ func (x *Repair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Repair.ProtoReflect.Descriptor instead.
 func (*Repair) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Repair) GetVideoId() string {
@@ -786,7 +1251,7 @@ type ListReactionsRequest struct {
 
 func (x *ListReactionsRequest) Reset() {
 	*x = ListReactionsRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	mi := &file_likewise_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +1263,7 @@ func (x *ListReactionsRequest) String() string {
 func (*ListReactionsRequest) ProtoMessage() {}
 
 func (x *ListReactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	mi := &file_likewise_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +1276,7 @@ func (x *ListReactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListReactionsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListReactionsRequest) GetVideoId() string {
@@ -847,7 +1312,7 @@ type ListReactionsResponse struct {
 
 func (x *ListReactionsResponse) Reset() {
 	*x = ListReactionsResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[13]
+	mi := &file_likewise_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +1324,7 @@ func (x *ListReactionsResponse) String() string {
 func (*ListReactionsResponse) ProtoMessage() {}
 
 func (x *ListReactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[13]
+	mi := &file_likewise_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +1337,7 @@ func (x *ListReactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListReactionsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListReactionsResponse) GetReactions() []*ListedReaction {
@@ -900,7 +1365,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[14]
+	mi := &file_likewise_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1377,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[14]
+	mi := &file_likewise_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1390,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EraseUserRequest) GetUserId() string {
@@ -951,7 +1416,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[15]
+	mi := &file_likewise_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1428,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[15]
+	mi := &file_likewise_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1441,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
@@ -1033,7 +1498,44 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.likewise.v1.VideoStateR\x05state\x129\n" +
 	"\n" +
-	"updated_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\"\xd2\x01\n" +
+	"updated_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\"\xb9\x02\n" +
+	"\x14ListTopVideosRequest\x12\xb9\x01\n" +
+	"\x06prefix\x18\x01 \x01(\tB\xa0\x01\xbaH\x9c\x01\xba\x01\x98\x01\n" +
+	"\x06prefix\x12=must be at most 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{0,255}$') && bytes(this).size() <= 255R\x06prefix\x12O\n" +
+	"\x05limit\x18\x02 \x01(\x05B9\xbaH6\xba\x013\n" +
+	"\x05limit\x12\x10must be 0 to 100\x1a\x18this >= 0 && this <= 100R\x05limit\x12\x14\n" +
+	"\x05fresh\x18\x03 \x01(\bR\x05fresh\"\xd4\x01\n" +
+	"\x15ListTopVideosResponse\x124\n" +
+	"\n" +
+	"most_liked\x18\x01 \x03(\v2\x15.likewise.v1.TopVideoR\tmostLiked\x12:\n" +
+	"\rmost_disliked\x18\x02 \x03(\v2\x15.likewise.v1.TopVideoR\fmostDisliked\x12/\n" +
+	"\x05as_of\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12\x18\n" +
+	"\awarning\x18\x04 \x01(\tR\awarning\"\x86\x01\n" +
+	"\bTopVideo\x12\x19\n" +
+	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12\x14\n" +
+	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
+	"\bdislikes\x18\x03 \x01(\x03R\bdislikes\x12-\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x17.likewise.v1.VideoStateR\x05state\"\xaa\x02\n" +
+	"\x13ListNetworksRequest\x129\n" +
+	"\n" +
+	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\xa0\x01\n" +
+	"\x12continuation_token\x18\x03 \x01(\tBq\xbaHn\xba\x01k\n" +
+	"\x12continuation_token\x122must be the continuation_token of an earlier reply\x1a!this.matches('^[^\\\\x00]{0,512}$')R\x11continuationToken\"w\n" +
+	"\x14ListNetworksResponse\x120\n" +
+	"\bnetworks\x18\x01 \x03(\v2\x14.likewise.v1.NetworkR\bnetworks\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\"\x86\x01\n" +
+	"\aNetwork\x12\x1f\n" +
+	"\vuser_prefix\x18\x01 \x01(\tR\n" +
+	"userPrefix\x12+\n" +
+	"\x05total\x18\x02 \x01(\v2\x15.likewise.v1.ActivityR\x05total\x12-\n" +
+	"\x06bursts\x18\x03 \x03(\v2\x15.likewise.v1.ActivityR\x06bursts\"\xb6\x01\n" +
+	"\bActivity\x12\x1c\n" +
+	"\treactions\x18\x01 \x01(\x03R\treactions\x12\x1a\n" +
+	"\bvisitors\x18\x02 \x01(\x03R\bvisitors\x129\n" +
+	"\n" +
+	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\xd2\x01\n" +
 	"\x12VerifyVideoRequest\x12\xbb\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
 	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\"\xc6\x01\n" +
@@ -1080,10 +1582,12 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\x11EraseUserResponse\x122\n" +
 	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
 	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning2\x8d\x05\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\xc4\x06\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12a\n" +
-	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12U\n" +
+	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12[\n" +
+	"\rListTopVideos\x12!.likewise.v1.ListTopVideosRequest\x1a\".likewise.v1.ListTopVideosResponse\"\x03\x90\x02\x01\x12X\n" +
+	"\fListNetworks\x12 .likewise.v1.ListNetworksRequest\x1a!.likewise.v1.ListNetworksResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
 	"\rListReactions\x12!.likewise.v1.ListReactionsRequest\x1a\".likewise.v1.ListReactionsResponse\"*\x82\xd3\xe4\x93\x02!\x12\x1f/v1/videos/{video_id}/reactions\x90\x02\x01\x12g\n" +
 	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12U\n" +
@@ -1101,65 +1605,87 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_likewise_v1_admin_proto_goTypes = []any{
 	(*SetVideoStateRequest)(nil),    // 0: likewise.v1.SetVideoStateRequest
 	(*SetVideoStateResponse)(nil),   // 1: likewise.v1.SetVideoStateResponse
 	(*ListVideoStatesRequest)(nil),  // 2: likewise.v1.ListVideoStatesRequest
 	(*ListVideoStatesResponse)(nil), // 3: likewise.v1.ListVideoStatesResponse
 	(*ListedVideo)(nil),             // 4: likewise.v1.ListedVideo
-	(*VerifyVideoRequest)(nil),      // 5: likewise.v1.VerifyVideoRequest
-	(*VerifyVideoResponse)(nil),     // 6: likewise.v1.VerifyVideoResponse
-	(*Tally)(nil),                   // 7: likewise.v1.Tally
-	(*Drift)(nil),                   // 8: likewise.v1.Drift
-	(*ListRepairsRequest)(nil),      // 9: likewise.v1.ListRepairsRequest
-	(*ListRepairsResponse)(nil),     // 10: likewise.v1.ListRepairsResponse
-	(*Repair)(nil),                  // 11: likewise.v1.Repair
-	(*ListReactionsRequest)(nil),    // 12: likewise.v1.ListReactionsRequest
-	(*ListReactionsResponse)(nil),   // 13: likewise.v1.ListReactionsResponse
-	(*EraseUserRequest)(nil),        // 14: likewise.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),       // 15: likewise.v1.EraseUserResponse
-	(VideoState)(0),                 // 16: likewise.v1.VideoState
-	(*timestamppb.Timestamp)(nil),   // 17: google.protobuf.Timestamp
-	(*Counts)(nil),                  // 18: likewise.v1.Counts
-	(*ListedReaction)(nil),          // 19: likewise.v1.ListedReaction
+	(*ListTopVideosRequest)(nil),    // 5: likewise.v1.ListTopVideosRequest
+	(*ListTopVideosResponse)(nil),   // 6: likewise.v1.ListTopVideosResponse
+	(*TopVideo)(nil),                // 7: likewise.v1.TopVideo
+	(*ListNetworksRequest)(nil),     // 8: likewise.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),    // 9: likewise.v1.ListNetworksResponse
+	(*Network)(nil),                 // 10: likewise.v1.Network
+	(*Activity)(nil),                // 11: likewise.v1.Activity
+	(*VerifyVideoRequest)(nil),      // 12: likewise.v1.VerifyVideoRequest
+	(*VerifyVideoResponse)(nil),     // 13: likewise.v1.VerifyVideoResponse
+	(*Tally)(nil),                   // 14: likewise.v1.Tally
+	(*Drift)(nil),                   // 15: likewise.v1.Drift
+	(*ListRepairsRequest)(nil),      // 16: likewise.v1.ListRepairsRequest
+	(*ListRepairsResponse)(nil),     // 17: likewise.v1.ListRepairsResponse
+	(*Repair)(nil),                  // 18: likewise.v1.Repair
+	(*ListReactionsRequest)(nil),    // 19: likewise.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil),   // 20: likewise.v1.ListReactionsResponse
+	(*EraseUserRequest)(nil),        // 21: likewise.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),       // 22: likewise.v1.EraseUserResponse
+	(VideoState)(0),                 // 23: likewise.v1.VideoState
+	(*timestamppb.Timestamp)(nil),   // 24: google.protobuf.Timestamp
+	(*Counts)(nil),                  // 25: likewise.v1.Counts
+	(*ListedReaction)(nil),          // 26: likewise.v1.ListedReaction
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	16, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	16, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	16, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	23, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	23, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	23, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
 	4,  // 3: likewise.v1.ListVideoStatesResponse.videos:type_name -> likewise.v1.ListedVideo
-	16, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
-	17, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
-	18, // 6: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
-	7,  // 7: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
-	7,  // 8: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
-	8,  // 9: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
-	7,  // 10: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
-	7,  // 11: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
-	11, // 12: likewise.v1.ListRepairsResponse.repairs:type_name -> likewise.v1.Repair
-	8,  // 13: likewise.v1.Repair.drift:type_name -> likewise.v1.Drift
-	17, // 14: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
-	19, // 15: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	17, // 16: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
-	17, // 17: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
-	0,  // 18: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 19: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
-	5,  // 20: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	12, // 21: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
-	14, // 22: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	9,  // 23: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
-	1,  // 24: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 25: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
-	6,  // 26: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	13, // 27: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
-	15, // 28: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	10, // 29: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
-	24, // [24:30] is the sub-list for method output_type
-	18, // [18:24] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	23, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
+	24, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
+	7,  // 6: likewise.v1.ListTopVideosResponse.most_liked:type_name -> likewise.v1.TopVideo
+	7,  // 7: likewise.v1.ListTopVideosResponse.most_disliked:type_name -> likewise.v1.TopVideo
+	24, // 8: likewise.v1.ListTopVideosResponse.as_of:type_name -> google.protobuf.Timestamp
+	23, // 9: likewise.v1.TopVideo.state:type_name -> likewise.v1.VideoState
+	24, // 10: likewise.v1.ListNetworksRequest.start_time:type_name -> google.protobuf.Timestamp
+	24, // 11: likewise.v1.ListNetworksRequest.end_time:type_name -> google.protobuf.Timestamp
+	10, // 12: likewise.v1.ListNetworksResponse.networks:type_name -> likewise.v1.Network
+	11, // 13: likewise.v1.Network.total:type_name -> likewise.v1.Activity
+	11, // 14: likewise.v1.Network.bursts:type_name -> likewise.v1.Activity
+	24, // 15: likewise.v1.Activity.start_time:type_name -> google.protobuf.Timestamp
+	24, // 16: likewise.v1.Activity.end_time:type_name -> google.protobuf.Timestamp
+	25, // 17: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	14, // 18: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
+	14, // 19: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
+	15, // 20: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
+	14, // 21: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
+	14, // 22: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
+	18, // 23: likewise.v1.ListRepairsResponse.repairs:type_name -> likewise.v1.Repair
+	15, // 24: likewise.v1.Repair.drift:type_name -> likewise.v1.Drift
+	24, // 25: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
+	26, // 26: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	24, // 27: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
+	24, // 28: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	0,  // 29: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 30: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
+	5,  // 31: likewise.v1.AdminService.ListTopVideos:input_type -> likewise.v1.ListTopVideosRequest
+	8,  // 32: likewise.v1.AdminService.ListNetworks:input_type -> likewise.v1.ListNetworksRequest
+	12, // 33: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	19, // 34: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	21, // 35: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	16, // 36: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
+	1,  // 37: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 38: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
+	6,  // 39: likewise.v1.AdminService.ListTopVideos:output_type -> likewise.v1.ListTopVideosResponse
+	9,  // 40: likewise.v1.AdminService.ListNetworks:output_type -> likewise.v1.ListNetworksResponse
+	13, // 41: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	20, // 42: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	22, // 43: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	17, // 44: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
+	37, // [37:45] is the sub-list for method output_type
+	29, // [29:37] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -1174,7 +1700,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

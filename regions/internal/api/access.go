@@ -27,6 +27,8 @@ func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive //
 		likewisev1connect.ReactionServiceWatchCountsProcedure:       counts,
 		likewisev1connect.AdminServiceSetVideoStateProcedure:        auth.AccessAdmin,
 		likewisev1connect.AdminServiceListVideoStatesProcedure:      auth.AccessAdmin,
+		likewisev1connect.AdminServiceListTopVideosProcedure:        auth.AccessAdmin,
+		likewisev1connect.AdminServiceListNetworksProcedure:         auth.AccessAdmin,
 		likewisev1connect.AdminServiceVerifyVideoProcedure:          auth.AccessAdmin,
 		likewisev1connect.AdminServiceListReactionsProcedure:        auth.AccessAdmin,
 		likewisev1connect.AdminServiceEraseUserProcedure:            auth.AccessAdmin,

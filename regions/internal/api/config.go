@@ -13,6 +13,7 @@ import (
 	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
 	"likewise/storage"
+	"likewise/storage/moderation"
 	"likewise/storage/reconcile"
 )
 
@@ -31,6 +32,8 @@ type Config struct {
 	// ReadOwn serves the count requests that set own_reaction, which asks for the caller's reaction together with the
 	// counts. If ReadOwn is nil, these requests fail.
 	ReadOwn OwnReader
+	// Ranker serves ListTopVideos and ListNetworks.
+	Ranker *moderation.Ranker
 	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, these calls are rejected.
 	Reconciler reconcile.Reconciler
 	// Audit logs each erasure, and each change that an administrator makes. The logger must not sample or filter lines:

@@ -21,6 +21,7 @@ import (
 	"likewise/routing/membership"
 	"likewise/storage"
 	"likewise/storage/changes"
+	"likewise/storage/moderation"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
@@ -278,6 +279,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		ReadChanges: changes.NewReader(n.store.DB).List,
 		UserData:    n.store,
 		Eraser:      n.eraser(),
+		Ranker:      moderation.NewRanker(n.store),
 		Reconciler:  n.reconciler(),
 		Routes:      n.routes,
 		Clock:       n.store.DB.Clock(),

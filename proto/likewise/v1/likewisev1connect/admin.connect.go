@@ -39,6 +39,12 @@ const (
 	// AdminServiceListVideoStatesProcedure is the fully-qualified name of the AdminService's
 	// ListVideoStates RPC.
 	AdminServiceListVideoStatesProcedure = "/likewise.v1.AdminService/ListVideoStates"
+	// AdminServiceListTopVideosProcedure is the fully-qualified name of the AdminService's
+	// ListTopVideos RPC.
+	AdminServiceListTopVideosProcedure = "/likewise.v1.AdminService/ListTopVideos"
+	// AdminServiceListNetworksProcedure is the fully-qualified name of the AdminService's ListNetworks
+	// RPC.
+	AdminServiceListNetworksProcedure = "/likewise.v1.AdminService/ListNetworks"
 	// AdminServiceVerifyVideoProcedure is the fully-qualified name of the AdminService's VerifyVideo
 	// RPC.
 	AdminServiceVerifyVideoProcedure = "/likewise.v1.AdminService/VerifyVideo"
@@ -66,6 +72,15 @@ type AdminServiceClient interface {
 	// ListVideoStates lists the videos whose state an administrator has changed, ordered by id. The
 	// list includes videos that are ACTIVE again. Every video that is not in the list is ACTIVE.
 	ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error)
+	// ListTopVideos lists the most liked and the most disliked videos, without deleted videos. The
+	// node reads up to about 500,000 counter shards, from its follower if possible. It caches the
+	// result for 100 times the duration of that read, and for a minute at most.
+	ListTopVideos(context.Context, *v1.ListTopVideosRequest) (*v1.ListTopVideosResponse, error)
+	// ListNetworks lists the networks whose visitors have the most reactions in a period. Undone and
+	// cleared reactions do not count. One call is a step that reads up to 50,000 reactions. Each
+	// network belongs to one step, so concatenate the steps' networks, and sort them. If one network
+	// has more reactions than a step reads, only some of its visitors are counted.
+	ListNetworks(context.Context, *v1.ListNetworksRequest) (*v1.ListNetworksResponse, error)
 	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
 	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
 	// seconds.
@@ -107,6 +122,20 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listTopVideos: connect.NewClient[v1.ListTopVideosRequest, v1.ListTopVideosResponse](
+			httpClient,
+			baseURL+AdminServiceListTopVideosProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListTopVideos")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listNetworks: connect.NewClient[v1.ListNetworksRequest, v1.ListNetworksResponse](
+			httpClient,
+			baseURL+AdminServiceListNetworksProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListNetworks")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		verifyVideo: connect.NewClient[v1.VerifyVideoRequest, v1.VerifyVideoResponse](
 			httpClient,
 			baseURL+AdminServiceVerifyVideoProcedure,
@@ -141,6 +170,8 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 type adminServiceClient struct {
 	setVideoState   *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
 	listVideoStates *connect.Client[v1.ListVideoStatesRequest, v1.ListVideoStatesResponse]
+	listTopVideos   *connect.Client[v1.ListTopVideosRequest, v1.ListTopVideosResponse]
+	listNetworks    *connect.Client[v1.ListNetworksRequest, v1.ListNetworksResponse]
 	verifyVideo     *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
 	listReactions   *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
 	eraseUser       *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
@@ -159,6 +190,24 @@ func (c *adminServiceClient) SetVideoState(ctx context.Context, req *v1.SetVideo
 // ListVideoStates calls likewise.v1.AdminService.ListVideoStates.
 func (c *adminServiceClient) ListVideoStates(ctx context.Context, req *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error) {
 	response, err := c.listVideoStates.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListTopVideos calls likewise.v1.AdminService.ListTopVideos.
+func (c *adminServiceClient) ListTopVideos(ctx context.Context, req *v1.ListTopVideosRequest) (*v1.ListTopVideosResponse, error) {
+	response, err := c.listTopVideos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListNetworks calls likewise.v1.AdminService.ListNetworks.
+func (c *adminServiceClient) ListNetworks(ctx context.Context, req *v1.ListNetworksRequest) (*v1.ListNetworksResponse, error) {
+	response, err := c.listNetworks.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -215,6 +264,15 @@ type AdminServiceHandler interface {
 	// ListVideoStates lists the videos whose state an administrator has changed, ordered by id. The
 	// list includes videos that are ACTIVE again. Every video that is not in the list is ACTIVE.
 	ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error)
+	// ListTopVideos lists the most liked and the most disliked videos, without deleted videos. The
+	// node reads up to about 500,000 counter shards, from its follower if possible. It caches the
+	// result for 100 times the duration of that read, and for a minute at most.
+	ListTopVideos(context.Context, *v1.ListTopVideosRequest) (*v1.ListTopVideosResponse, error)
+	// ListNetworks lists the networks whose visitors have the most reactions in a period. Undone and
+	// cleared reactions do not count. One call is a step that reads up to 50,000 reactions. Each
+	// network belongs to one step, so concatenate the steps' networks, and sort them. If one network
+	// has more reactions than a step reads, only some of its visitors are counted.
+	ListNetworks(context.Context, *v1.ListNetworksRequest) (*v1.ListNetworksResponse, error)
 	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
 	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
 	// seconds.
@@ -252,6 +310,20 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListTopVideosHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListTopVideosProcedure,
+		svc.ListTopVideos,
+		connect.WithSchema(adminServiceMethods.ByName("ListTopVideos")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceListNetworksHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListNetworksProcedure,
+		svc.ListNetworks,
+		connect.WithSchema(adminServiceMethods.ByName("ListNetworks")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceVerifyVideoHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceVerifyVideoProcedure,
 		svc.VerifyVideo,
@@ -285,6 +357,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceSetVideoStateHandler.ServeHTTP(w, r)
 		case AdminServiceListVideoStatesProcedure:
 			adminServiceListVideoStatesHandler.ServeHTTP(w, r)
+		case AdminServiceListTopVideosProcedure:
+			adminServiceListTopVideosHandler.ServeHTTP(w, r)
+		case AdminServiceListNetworksProcedure:
+			adminServiceListNetworksHandler.ServeHTTP(w, r)
 		case AdminServiceVerifyVideoProcedure:
 			adminServiceVerifyVideoHandler.ServeHTTP(w, r)
 		case AdminServiceListReactionsProcedure:
@@ -308,6 +384,14 @@ func (UnimplementedAdminServiceHandler) SetVideoState(context.Context, *v1.SetVi
 
 func (UnimplementedAdminServiceHandler) ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListVideoStates is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListTopVideos(context.Context, *v1.ListTopVideosRequest) (*v1.ListTopVideosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListTopVideos is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListNetworks(context.Context, *v1.ListNetworksRequest) (*v1.ListNetworksResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListNetworks is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {
