@@ -41,13 +41,14 @@ paths:
                   name: cursor
                   schema:
                     type: string
-                - description: 'Where a new reader starts: OLDEST or NOW.'
+                - description: 'Where a new reader starts: OLDEST, NOW or LATEST.'
                   in: query
                   name: start
                   schema:
                     enum:
                         - OLDEST
                         - NOW
+                        - LATEST
                     type: string
                 - description: A new reader gets every change from this time on. It may also get a few earlier changes.
                   in: query

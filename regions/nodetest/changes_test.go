@@ -45,6 +45,7 @@ func TestListChangesConvertsRequestAndPage(t *testing.T) {
 	t.Parallel()
 	n, longest := startNode(t, "n1"), strings.Repeat("c", 5000)
 	for query, want := range map[string]changes.Request{
+		"start=LATEST":                             {Start: changes.Latest, Last: 255, PageSize: 1000},
 		"start=OLDEST":                             {Start: changes.Oldest, Last: 255, PageSize: 1000},
 		"start=NOW&slots=128-255&pageSize=256":     {Start: changes.Now, First: 128, Last: 255, PageSize: 256},
 		"startTime=2026-12-01T00:00:00Z&slots=7-7": {Start: changes.AtTime, Time: changeTime, First: 7, Last: 7, PageSize: 1000},
@@ -68,7 +69,7 @@ func TestListChangesErrorNamesWhatToChange(t *testing.T) {
 		"":                        onePosition,
 		cursor + "&start=NOW":     onePosition,
 		cursor + "&slots=0-7":     "leave out slots: a cursor remembers its range of slots",
-		"start=now":               `the field "start" must be OLDEST or NOW`,
+		"start=now":               `the field "start" must be OLDEST, NOW or LATEST`,
 		"startTime=yesterday":     `the field "startTime" must be a time with a zone, such as "2026-12-01T00:00:00Z"; in a URL, write + as %2B`,
 		"start=NOW&pageSize=255":  "pageSize must be 256 to 5000",
 		"start=NOW&pageSize=5001": "pageSize must be 256 to 5000",

@@ -36,6 +36,7 @@ type Start int
 const (
 	Oldest Start = iota // the oldest change that the log holds
 	Now                 // the end of the log
+	Latest              // the last Request.PageSize / 256 changes of each slot
 	AtTime              // the changes acknowledged from Request.Time on, and perhaps a few earlier changes
 )
 

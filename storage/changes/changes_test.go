@@ -173,6 +173,9 @@ func TestListSharesPagesAmongSlots(t *testing.T) {
 	}
 	db.fill(t, 1, 1, 300, time.Hour)
 	require.True(t, first.AsOf.Equal(db.page(t, after(first)).AsOf), "the as-of does not go back")
+
+	latest := db.page(t, Request{Start: Latest, Last: 1, PageSize: 12 * storage.Slots})
+	require.Equal(t, map[storage.VideoID][]int64{"0": sequence(1, 10), "1": sequence(499, 510)}, offsets(latest.Changes))
 }
 
 // A consumer that starts at a given time must get every change acknowledged since, even if the change's transaction
@@ -212,7 +215,7 @@ func TestListOnSweptLog(t *testing.T) { // R27
 		require.Equal(t, &storage.CursorExpiredError{Oldest: oldest}, err)
 	}
 	var empty []Page
-	for _, req := range []Request{after(read), from(Oldest), from(Now), since(oldest)} {
+	for _, req := range []Request{after(read), from(Oldest), from(Now), from(Latest), since(oldest)} {
 		empty = append(empty, db.page(t, req))
 	}
 	db.fill(t, 0, 0, 1, 0)

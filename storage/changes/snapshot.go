@@ -120,8 +120,7 @@ func (s *snapshot) completeFrom() (from time.Time) {
 	return from
 }
 
-// seek positions a new consumer's cursor as req.Start says: at the oldest change, at the end of the log, or at a
-// time.
+// seek positions a new consumer's cursor as req.Start says.
 func (s *snapshot) seek(ctx context.Context, req Request) error {
 	offsets := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Start })
 	heads := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Head })
@@ -130,6 +129,10 @@ func (s *snapshot) seek(ctx context.Context, req Request) error {
 	case Oldest:
 	case Now:
 		offsets = heads
+	case Latest:
+		for i, head := range heads {
+			offsets[i] = max(offsets[i], head-int64(req.PageSize/storage.Slots))
+		}
 	case AtTime:
 		if from := s.completeFrom(); req.Time.Before(from) {
 			return &storage.CursorExpiredError{Oldest: from}

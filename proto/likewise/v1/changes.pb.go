@@ -34,6 +34,9 @@ const (
 	Start_OLDEST Start = 1
 	// The end of the log. The reader gets every change whose write begins after the first call has returned.
 	Start_NOW Start = 2
+	// Shortly before the end of the log, for a display of recent activity. The first page has the last
+	// page_size / 256 changes of each slot, however old they are. A change's id begins with its slot.
+	Start_LATEST Start = 3
 )
 
 // Enum value maps for Start.
@@ -42,11 +45,13 @@ var (
 		0: "START_UNSPECIFIED",
 		1: "OLDEST",
 		2: "NOW",
+		3: "LATEST",
 	}
 	Start_value = map[string]int32{
 		"START_UNSPECIFIED": 0,
 		"OLDEST":            1,
 		"NOW":               2,
+		"LATEST":            3,
 	}
 )
 
@@ -147,7 +152,7 @@ type ListChangesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cursor of the previous page.
 	Cursor string `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Where a new reader starts: OLDEST or NOW.
+	// Where a new reader starts: OLDEST, NOW or LATEST.
 	Start Start `protobuf:"varint,2,opt,name=start,proto3,enum=likewise.v1.Start" json:"start,omitempty"`
 	// A new reader gets every change from this time on. It may also get a few earlier changes.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
@@ -508,11 +513,11 @@ var File_likewise_v1_changes_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_changes_proto_rawDesc = "" +
 	"\n" +
-	"\x19likewise/v1/changes.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1alikewise/v1/reaction.proto\"\xda\x04\n" +
+	"\x19likewise/v1/changes.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1alikewise/v1/reaction.proto\"\xe5\x04\n" +
 	"\x12ListChangesRequest\x12\x16\n" +
-	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12a\n" +
-	"\x05start\x18\x02 \x01(\x0e2\x12.likewise.v1.StartB7\xbaH4\xba\x011\n" +
-	"\x05start\x12\x15must be OLDEST or NOW\x1a\x11this in [0, 1, 2]R\x05start\x129\n" +
+	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12l\n" +
+	"\x05start\x18\x02 \x01(\x0e2\x12.likewise.v1.StartBB\xbaH?\xba\x01<\n" +
+	"\x05start\x12\x1dmust be OLDEST, NOW or LATEST\x1a\x14this in [0, 1, 2, 3]R\x05start\x129\n" +
 	"\n" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x14\n" +
 	"\x05slots\x18\x04 \x01(\tR\x05slots\x12m\n" +
@@ -538,12 +543,14 @@ const file_likewise_v1_changes_proto_rawDesc = "" +
 	"\voldest_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"oldestTime\"@\n" +
 	"\rCursorRewound\x12/\n" +
-	"\x05as_of\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf*3\n" +
+	"\x05as_of\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf*?\n" +
 	"\x05Start\x12\x15\n" +
 	"\x11START_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
 	"\x06OLDEST\x10\x01\x12\a\n" +
-	"\x03NOW\x10\x02*Y\n" +
+	"\x03NOW\x10\x02\x12\n" +
+	"\n" +
+	"\x06LATEST\x10\x03*Y\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04USER\x10\x01\x12\n" +

@@ -68,6 +68,8 @@ func changesRequest(req *likewisev1.ListChangesRequest) (r changes.Request, err 
 		r.Start = changes.Oldest
 	case req.GetStart() == likewisev1.Start_NOW:
 		r.Start = changes.Now
+	case req.GetStart() == likewisev1.Start_LATEST:
+		r.Start = changes.Latest
 	case startTime.IsValid():
 		r.Start = changes.AtTime
 		r.Time = startTime.AsTime()
