@@ -125,7 +125,7 @@ linters:
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:
-          files: ["**/regions/auth/*.go", "**/regions/limits/*.go", "**/regions/status/*.go", "**/regions/tlsreload/*.go", "**/regions/verify/*.go", "**/regions/web/*.go", "**/regions/internal/countcache/*.go", "**/regions/internal/graceful/*.go", "**/regions/internal/guard/*.go", "**/regions/internal/testkit/*.go", "**/regions/internal/watch/*.go", "!$test"]
+          files: ["**/regions/auth/*.go", "**/regions/console/*.go", "**/regions/limits/*.go", "**/regions/status/*.go", "**/regions/tlsreload/*.go", "**/regions/verify/*.go", "**/regions/web/*.go", "**/regions/internal/countcache/*.go", "**/regions/internal/graceful/*.go", "**/regions/internal/guard/*.go", "**/regions/internal/testkit/*.go", "**/regions/internal/watch/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/regions/internal/guard]
           deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]

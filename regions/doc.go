@@ -24,8 +24,8 @@
 // A write passes through these packages in order: gateway, rpc (the interceptors), api, peer, storage.
 // A read of counts goes from api to countcache, and is never forwarded to another node.
 //
-// Outside the table, package verify compares shown and stored counts, and web embeds the browser client. internal/guard
-// lists the checks that tests can switch off, and internal/testkit has the fakes.
+// Outside the table, package verify compares shown and stored counts, web embeds the browser client, and console embeds
+// the owner's page. internal/guard lists the checks that tests can switch off, and internal/testkit has the fakes.
 //
 // Package nodetest tests running nodes.
 // A mark such as "R12" in a test's comment names a row of e2e/REQUIREMENTS.md.

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/console"
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/gateway"
 	"likewise/regions/internal/rpc"
@@ -33,6 +34,11 @@ func (s *Server) opsEndpoints() gateway.Config {
 	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))
 	cfg.Pages["/debug/routes"] = http.HandlerFunc(s.router.ServeRoutes)
 	cfg.Pages[status.Path] = s.statusPage()
+
+	toConsole := http.RedirectHandler(console.Path, http.StatusFound)
+	cfg.Pages["/"] = toConsole
+	cfg.Pages["/console"] = toConsole
+	cfg.Pages[console.Path] = console.Handler()
 
 	if s.deps.Gatherer != nil {
 		cfg.Pages["/metrics"] = promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{})

@@ -40,6 +40,7 @@ type commands struct {
 	Top     client.Top     `cmd:"" group:"Call a node:" help:"List the most liked or most disliked videos."`
 	Video   client.Video   `cmd:"" group:"Call a node:" help:"Show, list, disable, enable or delete videos."`
 	Changes client.Changes `cmd:"" group:"Call a node:" help:"Print the changes of reactions as JSON lines."`
+	Console client.Console `cmd:"" group:"Call a node:" help:"Print a link to the web page that shows and manages the likes."`
 	Token   client.Token   `cmd:"" group:"Call a node:" help:"Sign a bearer token."`
 
 	Serve       server.Serve       `cmd:"" group:"Run nodes:" help:"Run a node."`

@@ -242,6 +242,7 @@ func TestDemoPrintsWorkingExamplesAndServesPageWithValidToken(t *testing.T) {
 	match := regexp.MustCompile(` token="(.+?)"`).FindStringSubmatch(page)
 	require.NotNil(t, match, page)
 	d.likewise(t, "set", "cat", "LIKE", "--addr", url, "--token", match[1])
+	d.likewise(t, "video", "list", "--addr", d.printed(t, `(\S+)/console/`), "--token", d.printed(t, `#token=(\S+)`))
 	d.interrupt(t)
 }
 

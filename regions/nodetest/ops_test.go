@@ -63,7 +63,7 @@ func (n *node) restServed(t *testing.T, addr string, call restCall) bool {
 func (n *node) opsEndpointsAt(t *testing.T, addr string) map[string]bool {
 	t.Helper()
 	served := make(map[string]bool)
-	for _, path := range []string{"/metrics", "/v1/changes?start=NOW", "/debug/routes", "/debug/status", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"} {
+	for _, path := range []string{"/metrics", "/v1/changes?start=NOW", "/console/", "/debug/routes", "/debug/status", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"} {
 		served[path] = n.restServed(t, addr, restCall{Method: http.MethodGet, Path: path})
 	}
 	served["AdminService over REST"] = n.restServed(t, addr, restCall{Method: http.MethodPut, Path: "/v1/videos/cat/state", Body: `{"state":"DISABLED"}`})

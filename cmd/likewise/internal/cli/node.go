@@ -75,8 +75,9 @@ func BaseURL(addr string) (string, error) {
 type Node struct {
 	// URL is the base URL for a generated client.
 	URL string
+	// Token returns the token for one request, or "" for no token.
+	Token func() (string, error)
 
-	token  func() (string, error) // returns the token for one request, or "" for no token
 	client *http.Client
 	port   Port
 	signs  bool // the command signs its own tokens
@@ -99,7 +100,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	}
 
 	node := &Node{URL: base, port: port, signs: f.Token == "" && (user != "" || len(scopes) > 0)}
-	node.token = func() (string, error) {
+	node.Token = func() (string, error) {
 		if node.signs {
 			return f.Mint(user, time.Hour, scopes...)
 		}
@@ -111,7 +112,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 		HTTP2:             &http.HTTP2Config{SendPingTimeout: CallTimeout}, // otherwise retries would reuse a dead connection
 	}}
 
-	if _, err := node.token(); err != nil {
+	if _, err := node.Token(); err != nil {
 		return nil, err
 	}
 
@@ -152,7 +153,7 @@ func (f NodeFlags) resolve(port Port) (base string, isDemo bool, _ error) {
 
 // Do implements [connect.HTTPClient].
 func (n *Node) Do(req *http.Request) (*http.Response, error) {
-	token, err := n.token()
+	token, err := n.Token()
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func TestNodeSignsNewTokenAfterExpiry(t *testing.T) {
 
 		want, err := SigningFlags{}.Mint("anna", time.Hour)
 		require.NoError(t, err)
-		token, err := node.token()
+		token, err := node.Token()
 		require.NoError(t, err)
 		require.Equal(t, want, token)
 	})

@@ -12,6 +12,8 @@ import (
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/workload"
+	"likewise/regions/auth"
+	"likewise/regions/console"
 )
 
 const (
@@ -73,6 +75,11 @@ func (e *environment) printWelcome() error {
 		return err
 	}
 
+	adminToken, err := cli.SigningFlags{}.Mint("operator", time.Hour, auth.ScopeAdmin, auth.ScopeChanges)
+	if err != nil {
+		return err
+	}
+
 	regions := e.addrsByRegion()
 	var urls strings.Builder
 	for _, region := range regions {
@@ -81,12 +88,16 @@ func (e *environment) printWelcome() error {
 
 	firstNode := regions[0].Addrs[0]
 	otherNode := regions[len(regions)-1].Addrs[0]
-	fmt.Fprintf(e.out, welcomeText, urls.String(), token, firstNode, otherNode, os.Args[0], e.labListener.Addr())
+	consoleLink := console.Link("http://"+regions[0].OpsAddrs[0], adminToken)
+	fmt.Fprintf(e.out, welcomeText, urls.String(), token, firstNode, otherNode, os.Args[0], e.labListener.Addr(), consoleLink)
 	return nil
 }
 
 const welcomeText = `
 Likewise is running. See how it works, and try to break it, in the Lab: http://%[6]s
+
+See and manage the likes in the console. The link lasts an hour, and "%[5]s console" prints a new one:
+%[7]s
 
 Each node also serves plain like buttons. Open http://%[3]s in a browser and like a video.
 
