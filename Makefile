@@ -11,6 +11,10 @@ BUNDLE := go tool -modfile=proto/tools/go.mod esbuild --bundle --minify --format
 CLIENT := regions/web/likewise.js
 LAB    := cmd/likewise/internal/lab
 
+CONSOLE        := regions/console
+BUNDLE_CONSOLE := $(BUNDLE) $(CONSOLE)/src/main.tsx \
+	--alias:preact=./$(CONSOLE)/preact/preact.mjs --alias:preact/hooks=./$(CONSOLE)/preact/hooks.mjs
+
 JOB_PACKAGES := $(addprefix ./storage/,projection reconcile retention erasure transfer changes)
 
 # DB=cockroach needs the program cockroach on the PATH or in COCKROACH_BINARY. Nothing downloads it.
@@ -109,6 +113,7 @@ generate: ## Generate Go code and OpenAPI from proto/, and bundle the TypeScript
 	$(BUF) generate
 	$(BUNDLE) deploy/web/src/index.ts --outfile=$(CLIENT)
 	$(BUNDLE) $(LAB)/src/main.ts --outfile=$(LAB)/web/lab.js
+	$(BUNDLE_CONSOLE) --outfile=$(CONSOLE)/web/console.js
 
 fmt: ## Format Go and protobuf files
 	$(LINT) fmt
@@ -118,6 +123,7 @@ lint: ## Check the code, the protocol, and that generated files are current
 	@fresh=$$(mktemp -d); trap 'rm -rf "$$fresh"' EXIT; $(BUF) generate -o "$$fresh"; \
 	diff -r -x '*.proto' -x '*_test.go' "$$fresh/proto/likewise" proto/likewise && diff -r -x '*.go' "$$fresh/proto/openapi" proto/openapi \
 		&& $(BUNDLE) deploy/web/src/index.ts | cmp - $(CLIENT) && $(BUNDLE) $(LAB)/src/main.ts | cmp - $(LAB)/web/lab.js \
+		&& $(BUNDLE_CONSOLE) | cmp - $(CONSOLE)/web/console.js \
 		|| { echo "generated files are not current: run make generate" >&2; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code --path proto/likewise

@@ -119,6 +119,11 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	require.NoError(t, err)
 	run(t, tsc, "--project", webDir)
 	run(t, tsc, "--project", "../../../cmd/likewise/internal/lab")
+	run(t, tsc, "--project", "../../../regions/console")
+
+	// The console is checked with the types of the pinned Preact, but bundled with a copy.
+	run(t, "cmp", "node_modules/preact/dist/preact.mjs", "../../../regions/console/preact/preact.mjs")
+	run(t, "cmp", "node_modules/preact/hooks/dist/hooks.mjs", "../../../regions/console/preact/hooks.mjs")
 
 	app := t.TempDir()
 	require.NoError(t, os.CopyFS(app, os.DirFS("example/testdata/app")))

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 
+	"likewise/regions/console"
 	"likewise/regions/web"
 )
 
@@ -34,6 +35,7 @@ func (l *lab) handler(token string) http.Handler {
 	})
 	mux.Handle("GET /web/{file}", http.FileServerFS(assets))
 	mux.Handle("GET /likewise.js", web.Script())
+	mux.Handle("GET "+console.Path+"theme.css", console.Handler())
 
 	for name, handler := range map[string]http.Handler{
 		"setup":   jsonHandler(l.setup),
