@@ -114,14 +114,14 @@ linters:
           allow: [likewise/storage/failurelog, likewise/storage/internal/pgsession, likewise/storage/guard, likewise/storage/internal/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/internal/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
-          files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]
+          files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/moderation/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/failurelog, likewise/storage/erasure, likewise/storage/guard, likewise/storage/sqldb, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
           files: ["**/regions/**", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/failurelog, likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/reconcile, likewise/storage/sqlstore]
+          allow: [likewise/storage/failurelog, likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/moderation, likewise/storage/reconcile, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:

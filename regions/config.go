@@ -171,6 +171,8 @@ type Deps struct {
 	UserData api.UserData
 	// Eraser serves EraseMe and EraseUser. Set it to an erasure.Eraser.
 	Eraser api.Eraser
+	// Merger serves MergeUsers and MergeVideos.
+	Merger moderation.Merger
 	// Outage returns the length of the primary database's current outage, or 0 while the database answers heartbeats.
 	Outage func() time.Duration
 	// WriteFailure returns how long the database has been down or has rejected writes, and its last error.

@@ -132,6 +132,7 @@ func (s *Server) apiConfig() api.Config {
 		VideoStates:           s.deps.Store,
 		UserData:              s.deps.UserData,
 		Eraser:                s.deps.Eraser,
+		Merger:                s.deps.Merger,
 		ReadOwn:               s.deps.ReadOwn,
 		Ranker:                s.deps.Ranker,
 		Reconciler:            s.deps.Reconciler,

@@ -16,7 +16,8 @@
 //
 // A package imports only packages that are listed below it:
 //
-//	changes, erasure, retention, transfer   features that use a Store
+//	moderation, transfer                    an owner's operations; import and export
+//	changes, erasure, retention             features that use a Store
 //	sqlstore, statements                    the Store; the list of all SQL statements
 //	groupcommit, projection, reconcile      batches of writes; jobs that maintain the counts
 //	internal/txn, internal/counts, schema   one transaction; count reads; tables
@@ -24,6 +25,6 @@
 //	internal/pgsession                      session settings and checks for PostgreSQL
 //	storage, guard, failurelog              the contract; switches for safety checks; a log for repeated failures
 //
-// transfer also imports erasure. Only tests use storagetest, which starts databases, and internal/sqltext.
+// Only tests use storagetest, which starts databases, and internal/sqltext.
 // ARCHITECTURE.md has a glossary.
 package storage

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -32,6 +33,26 @@ const UserIDRule = `1 to 255 bytes of UTF-8 without the prefix "` + MadeUpPrefix
 // MadeUpUser returns the stored id of a synthetic user, which an import creates when it has only a video's totals.
 // The id cannot collide with a real user's id, because EncodeUserID rejects MadeUpPrefix.
 func MadeUpUser(name string) UserID { return escape(MadeUpPrefix + name) }
+
+// Moved returns the user who holds u's reaction after a merge of two videos. For a real user, that is u.
+//
+// All videos have the same made-up users, but their totals must add up. So on any other video than the one that it was
+// imported for, a made-up user's id ends with "@" and a hash of that video. The id does not depend on the path of
+// merges. It therefore never grows, and no repeated merge counts a reaction twice.
+func (u UserID) Moved(from, to VideoID) UserID {
+	id := string(u)
+	if !strings.HasPrefix(DecodeUserID(u), MadeUpPrefix) {
+		return u
+	}
+
+	if !strings.Contains(id, "@") {
+		id += movedSuffix(from)
+	}
+	return UserID(strings.TrimSuffix(id, movedSuffix(to)))
+}
+
+// movedSuffix returns "@" and 16 hexadecimal digits. It must never change, because stored ids depend on it.
+func movedSuffix(video VideoID) string { return fmt.Sprintf("@%.8x", sha256.Sum256([]byte(video))) }
 
 // EncodeUserID returns the stored form of a subject. Every byte that isPlainByte
 // rejects becomes "!" and two hexadecimal digits: a/b is stored as a!2Fb.

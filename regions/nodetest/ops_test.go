@@ -18,6 +18,7 @@ import (
 	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -95,6 +96,11 @@ func TestOpsEndpointsAreOnlyOnOpsListener(t *testing.T) {
 	}
 	for name, served := range n.opsEndpointsAt(t, n.PublicAddr()) {
 		requireGuard(t, !served, "the users' listener does not serve "+name)
+	}
+
+	for _, method := range rpc.MethodsOf(likewisev1.File_likewise_v1_admin_proto) {
+		status, _ := curl(t, "http://"+n.PublicAddr()+rpc.ProcedureOf(method), `{}`, nil)
+		requireGuard(t, status == http.StatusNotFound, "the users' listener does not serve "+rpc.ProcedureOf(method))
 	}
 }
 

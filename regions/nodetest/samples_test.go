@@ -3,8 +3,10 @@ package nodetest
 import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 )
 
 // publicCall is a request in JSON, and the same request as REST calls of the form "METHOD PATH BODY".
@@ -45,18 +47,9 @@ type accessCase struct {
 // accessCases returns at least one request for each procedure. The parameter counts is the access level that count
 // reads must demand.
 func accessCases(counts auth.Access) []accessCase {
-	cases := []accessCase{
-		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListVideoStatesProcedure, `{}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListReactionsProcedure, `{"videoId":"cat"}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListTopVideosProcedure, `{"limit":-1}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListNetworksProcedure, `{"continuationToken":"\u0000"}`, auth.AccessAdmin},
-		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403
-		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
-		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListRepairsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
-		{likewisev1connect.ChangeServiceListChangesProcedure, `{"start":"NOW"}`, auth.AccessChanges},
+	cases := []accessCase{{likewisev1connect.ChangeServiceListChangesProcedure, `{"start":"NOW"}`, auth.AccessChanges}}
+	for _, method := range rpc.MethodsOf(likewisev1.File_likewise_v1_admin_proto) {
+		cases = append(cases, accessCase{rpc.ProcedureOf(method), `{}`, auth.AccessAdmin})
 	}
 
 	for name, calls := range publicCalls {

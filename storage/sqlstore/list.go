@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// slotsPerStatement is how many slots one query of ListByVideo covers. It bounds the query's cost, because
+	// slotsPerStatement is how many slots one query of ScanVideo covers. It bounds the query's cost, because
 	// CockroachDB may read up to LIMIT rows from every slot before it applies the overall LIMIT.
 	slotsPerStatement = 16
 	// maxRowsPerStatement caps the LIMIT of a list query. ListByVideo discards the rows of undone reactions, and
@@ -45,29 +45,40 @@ func (s *Store) ListByUser(ctx context.Context, user storage.UserID, after ListE
 // ListByVideo lists up to limit reactions to a video, by slot and user. after is the previous page's last
 // entry; only its Slot and User matter.
 func (s *Store) ListByVideo(ctx context.Context, video storage.VideoID, after ListEntry, limit int) (page []ListEntry, err error) {
-	size := limit
-	slots := storage.AllSlots()[after.Slot:]
-
-	for len(slots) > 0 && len(page) < limit {
-		next := min(len(slots), slotsPerStatement)
-		rows, err := s.readList(ctx, "lists_by_video", video, slots[0], after.User, slots[1:next], size)
+	for size := limit; len(page) < limit; size = min(2*size, maxRowsPerStatement) {
+		rows, err := s.ScanVideo(ctx, video, after, size)
 		if err != nil {
 			return nil, err
 		}
 
-		if len(rows) == size { // these slots may have more rows, so continue after the last row
-			after = rows[size-1]
-			slots = slots[after.Slot-slots[0]:]
-			size = min(2*size, maxRowsPerStatement)
-		} else {
-			after.User = ""
-			slots = slots[next:]
+		for _, after = range rows {
+			if after.Reaction != storage.None {
+				page = append(page, after)
+			}
 		}
-
-		page = append(page, slices.DeleteFunc(rows, func(e ListEntry) bool { return e.Reaction == storage.None })...)
+		if len(rows) < size {
+			break
+		}
 	}
 
 	return page[:min(len(page), limit)], nil
+}
+
+// ScanVideo is like ListByVideo, but includes tombstones. So limit also bounds the rows that it reads.
+func (s *Store) ScanVideo(ctx context.Context, video storage.VideoID, after ListEntry, limit int) (page []ListEntry, _ error) {
+	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
+		rows, err := s.readList(ctx, "lists_by_video", video, slots[0], after.User, slots[1:], limit-len(page))
+		if err != nil {
+			return nil, err
+		}
+
+		page = append(page, rows...)
+		if len(page) == limit {
+			break
+		}
+		after.User = ""
+	}
+	return page, nil
 }
 
 // ListAll returns the next page of all reactions in key order, including tombstones (reactions set to

@@ -40,6 +40,7 @@ func (u madeUpUser) name() string {
 }
 
 // parseMadeUpUser parses the id of a synthetic user that holds part of an imported count, such as "§total:like:17".
+// It rejects a user that a merge has moved from another video, so an import of totals keeps that user's reaction.
 func parseMadeUpUser(id string) (madeUpUser, bool) {
 	name, found := strings.CutPrefix(id, storage.MadeUpPrefix)
 	if !found {
@@ -55,10 +56,13 @@ func parseMadeUpUser(id string) (madeUpUser, bool) {
 	return user, user.number > 0 && user.name() == name
 }
 
-// encodeUserID is like storage.EncodeUserID, but also accepts the id of a made-up user.
+// encodeUserID is like storage.EncodeUserID, but also accepts the id of a made-up user, with or without the suffix
+// of storage.UserID.Moved.
 func encodeUserID(id string) (storage.UserID, bool) {
-	if user, ok := parseMadeUpUser(id); ok {
-		return storage.MadeUpUser(user.name()), true
+	original, hash, moved := strings.Cut(id, "@")
+	if _, ok := parseMadeUpUser(original); ok {
+		_, err := strconv.ParseUint(hash, 16, 64)
+		return storage.MadeUpUser(strings.TrimPrefix(id, storage.MadeUpPrefix)), !moved || err == nil && len(hash) == 16
 	}
 	return storage.EncodeUserID(id)
 }

@@ -38,6 +38,7 @@ func TestTotalsAddToRealReactionsAndFollowTheLastFile(t *testing.T) {
 	// Store reactions that the next import must correct: a gap in the numbering of the made-up users, as after an
 	// interrupted import, and a dislike by a user that should hold a like.
 	db.load(header + "§total:like:4,cat,LIKE,2020-01-01\n§total:like:2,cat,DISLIKE,2020-01-01")
+	db.load(header + storage.DecodeUserID(storage.MadeUpUser("like:9").Moved("merged", "closed")) + ",closed,LIKE,")
 	for _, step := range []struct {
 		name, file, report string
 		importer           Importer
@@ -57,7 +58,7 @@ func TestTotalsAddToRealReactionsAndFollowTheLastFile(t *testing.T) {
 		require.Equal(t, step.report, report, step.name)
 		require.Equal(t, step.cat, db.counts("cat"), step.name)
 	}
-	require.Equal(t, [2]int{3, 0}, db.counts("closed"), "a file changes only the videos that it names")
+	require.Equal(t, [2]int{4, 0}, db.counts("closed"), "a file changes only the videos that it names, and no merged total")
 
 	storagetest.AwaitSnapshot(t, db.store.DB)
 	_, err := reconcile.Reconciler{Store: db.store.DB, Actor: "test"}.Reconcile(t.Context(), "cat")

@@ -1354,6 +1354,399 @@ func (x *ListReactionsResponse) GetNextPageToken() string {
 	return ""
 }
 
+// ListUserReactionsRequest asks for one page of a user's reactions.
+type ListUserReactionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The user's id, as in the user's token: 1 to 255 bytes of UTF-8.
+	UserId string `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUserReactionsRequest) Reset() {
+	*x = ListUserReactionsRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUserReactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUserReactionsRequest) ProtoMessage() {}
+
+func (x *ListUserReactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUserReactionsRequest.ProtoReflect.Descriptor instead.
+func (*ListUserReactionsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ListUserReactionsRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *ListUserReactionsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListUserReactionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListUserReactionsResponse is one page of a user's reactions.
+type ListUserReactionsResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
+	// The page_token for the next page. It is empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUserReactionsResponse) Reset() {
+	*x = ListUserReactionsResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUserReactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUserReactionsResponse) ProtoMessage() {}
+
+func (x *ListUserReactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUserReactionsResponse.ProtoReflect.Descriptor instead.
+func (*ListUserReactionsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ListUserReactionsResponse) GetReactions() []*ListedReaction {
+	if x != nil {
+		return x.Reactions
+	}
+	return nil
+}
+
+func (x *ListUserReactionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// MergeUsersRequest asks for one step of a merge. Each step must name the same users.
+type MergeUsersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The user who loses the reactions.
+	OldUserId string `protobuf:"bytes,1,opt,name=old_user_id,json=oldUserId,proto3" json:"old_user_id,omitempty"`
+	// The user who gains the reactions. It must be another user, who was never erased.
+	NewUserId string `protobuf:"bytes,2,opt,name=new_user_id,json=newUserId,proto3" json:"new_user_id,omitempty"`
+	// The continuation_token of the previous step, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MergeUsersRequest) Reset() {
+	*x = MergeUsersRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MergeUsersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MergeUsersRequest) ProtoMessage() {}
+
+func (x *MergeUsersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MergeUsersRequest.ProtoReflect.Descriptor instead.
+func (*MergeUsersRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *MergeUsersRequest) GetOldUserId() string {
+	if x != nil {
+		return x.OldUserId
+	}
+	return ""
+}
+
+func (x *MergeUsersRequest) GetNewUserId() string {
+	if x != nil {
+		return x.NewUserId
+	}
+	return ""
+}
+
+func (x *MergeUsersRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// MergeUsersResponse has the numbers of one step. The client sums them.
+type MergeUsersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of reactions that the new user has gained.
+	Added int64 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	// The number of reactions that the old user has lost.
+	Removed int64 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The number of reactions that the old user still has. The last steps count them.
+	Left int64 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,4,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MergeUsersResponse) Reset() {
+	*x = MergeUsersResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MergeUsersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MergeUsersResponse) ProtoMessage() {}
+
+func (x *MergeUsersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MergeUsersResponse.ProtoReflect.Descriptor instead.
+func (*MergeUsersResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *MergeUsersResponse) GetAdded() int64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *MergeUsersResponse) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *MergeUsersResponse) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *MergeUsersResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// MergeVideosRequest asks for one step of a merge. Each step must name the same videos.
+type MergeVideosRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The video that loses the reactions.
+	OldVideoId string `protobuf:"bytes,1,opt,name=old_video_id,json=oldVideoId,proto3" json:"old_video_id,omitempty"`
+	// The video that gains the reactions. It must be another video, match --video-ids, and not be
+	// deleted.
+	NewVideoId string `protobuf:"bytes,2,opt,name=new_video_id,json=newVideoId,proto3" json:"new_video_id,omitempty"`
+	// The continuation_token of the previous step, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MergeVideosRequest) Reset() {
+	*x = MergeVideosRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MergeVideosRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MergeVideosRequest) ProtoMessage() {}
+
+func (x *MergeVideosRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MergeVideosRequest.ProtoReflect.Descriptor instead.
+func (*MergeVideosRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *MergeVideosRequest) GetOldVideoId() string {
+	if x != nil {
+		return x.OldVideoId
+	}
+	return ""
+}
+
+func (x *MergeVideosRequest) GetNewVideoId() string {
+	if x != nil {
+		return x.NewVideoId
+	}
+	return ""
+}
+
+func (x *MergeVideosRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// MergeVideosResponse has the numbers of one step. The client sums them.
+type MergeVideosResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of reactions that the new video has gained.
+	Added int64 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	// The number of reactions that the old video has lost.
+	Removed int64 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The number of reactions that the old video still has. The last steps count them.
+	Left int64 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,4,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MergeVideosResponse) Reset() {
+	*x = MergeVideosResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MergeVideosResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MergeVideosResponse) ProtoMessage() {}
+
+func (x *MergeVideosResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MergeVideosResponse.ProtoReflect.Descriptor instead.
+func (*MergeVideosResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *MergeVideosResponse) GetAdded() int64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *MergeVideosResponse) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *MergeVideosResponse) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *MergeVideosResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
 // EraseUserRequest names the user to erase.
 type EraseUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1365,7 +1758,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[21]
+	mi := &file_likewise_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1770,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[21]
+	mi := &file_likewise_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1783,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *EraseUserRequest) GetUserId() string {
@@ -1416,7 +1809,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[22]
+	mi := &file_likewise_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1821,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[22]
+	mi := &file_likewise_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1834,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
@@ -1576,13 +1969,44 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\"z\n" +
 	"\x15ListReactionsResponse\x129\n" +
 	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb0\x01\n" +
+	"\x18ListUserReactionsRequest\x12\x17\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\\\n" +
+	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
+	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"~\n" +
+	"\x19ListUserReactionsResponse\x129\n" +
+	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x82\x01\n" +
+	"\x11MergeUsersRequest\x12\x1e\n" +
+	"\vold_user_id\x18\x01 \x01(\tR\toldUserId\x12\x1e\n" +
+	"\vnew_user_id\x18\x02 \x01(\tR\tnewUserId\x12-\n" +
+	"\x12continuation_token\x18\x03 \x01(\tR\x11continuationToken\"\x87\x01\n" +
+	"\x12MergeUsersResponse\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\x03R\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\x03R\x04left\x12-\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\"\xcd\x03\n" +
+	"\x12MergeVideosRequest\x12\xc2\x01\n" +
+	"\fold_video_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\n" +
+	"oldVideoId\x12\xc2\x01\n" +
+	"\fnew_video_id\x18\x02 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\n" +
+	"newVideoId\x12-\n" +
+	"\x12continuation_token\x18\x03 \x01(\tR\x11continuationToken\"\x88\x01\n" +
+	"\x13MergeVideosResponse\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\x03R\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\x03R\x04left\x12-\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\"+\n" +
 	"\x10EraseUserRequest\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\"\xa9\x01\n" +
 	"\x11EraseUserResponse\x122\n" +
 	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
 	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning2\xc4\x06\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\xce\b\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12a\n" +
 	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12[\n" +
@@ -1590,6 +2014,10 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\fListNetworks\x12 .likewise.v1.ListNetworksRequest\x1a!.likewise.v1.ListNetworksResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
 	"\rListReactions\x12!.likewise.v1.ListReactionsRequest\x1a\".likewise.v1.ListReactionsResponse\"*\x82\xd3\xe4\x93\x02!\x12\x1f/v1/videos/{video_id}/reactions\x90\x02\x01\x12g\n" +
+	"\x11ListUserReactions\x12%.likewise.v1.ListUserReactionsRequest\x1a&.likewise.v1.ListUserReactionsResponse\"\x03\x90\x02\x01\x12M\n" +
+	"\n" +
+	"MergeUsers\x12\x1e.likewise.v1.MergeUsersRequest\x1a\x1f.likewise.v1.MergeUsersResponse\x12P\n" +
+	"\vMergeVideos\x12\x1f.likewise.v1.MergeVideosRequest\x1a .likewise.v1.MergeVideosResponse\x12g\n" +
 	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12U\n" +
 	"\vListRepairs\x12\x1f.likewise.v1.ListRepairsRequest\x1a .likewise.v1.ListRepairsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
@@ -1605,55 +2033,61 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_likewise_v1_admin_proto_goTypes = []any{
-	(*SetVideoStateRequest)(nil),    // 0: likewise.v1.SetVideoStateRequest
-	(*SetVideoStateResponse)(nil),   // 1: likewise.v1.SetVideoStateResponse
-	(*ListVideoStatesRequest)(nil),  // 2: likewise.v1.ListVideoStatesRequest
-	(*ListVideoStatesResponse)(nil), // 3: likewise.v1.ListVideoStatesResponse
-	(*ListedVideo)(nil),             // 4: likewise.v1.ListedVideo
-	(*ListTopVideosRequest)(nil),    // 5: likewise.v1.ListTopVideosRequest
-	(*ListTopVideosResponse)(nil),   // 6: likewise.v1.ListTopVideosResponse
-	(*TopVideo)(nil),                // 7: likewise.v1.TopVideo
-	(*ListNetworksRequest)(nil),     // 8: likewise.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),    // 9: likewise.v1.ListNetworksResponse
-	(*Network)(nil),                 // 10: likewise.v1.Network
-	(*Activity)(nil),                // 11: likewise.v1.Activity
-	(*VerifyVideoRequest)(nil),      // 12: likewise.v1.VerifyVideoRequest
-	(*VerifyVideoResponse)(nil),     // 13: likewise.v1.VerifyVideoResponse
-	(*Tally)(nil),                   // 14: likewise.v1.Tally
-	(*Drift)(nil),                   // 15: likewise.v1.Drift
-	(*ListRepairsRequest)(nil),      // 16: likewise.v1.ListRepairsRequest
-	(*ListRepairsResponse)(nil),     // 17: likewise.v1.ListRepairsResponse
-	(*Repair)(nil),                  // 18: likewise.v1.Repair
-	(*ListReactionsRequest)(nil),    // 19: likewise.v1.ListReactionsRequest
-	(*ListReactionsResponse)(nil),   // 20: likewise.v1.ListReactionsResponse
-	(*EraseUserRequest)(nil),        // 21: likewise.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),       // 22: likewise.v1.EraseUserResponse
-	(VideoState)(0),                 // 23: likewise.v1.VideoState
-	(*timestamppb.Timestamp)(nil),   // 24: google.protobuf.Timestamp
-	(*Counts)(nil),                  // 25: likewise.v1.Counts
-	(*ListedReaction)(nil),          // 26: likewise.v1.ListedReaction
+	(*SetVideoStateRequest)(nil),      // 0: likewise.v1.SetVideoStateRequest
+	(*SetVideoStateResponse)(nil),     // 1: likewise.v1.SetVideoStateResponse
+	(*ListVideoStatesRequest)(nil),    // 2: likewise.v1.ListVideoStatesRequest
+	(*ListVideoStatesResponse)(nil),   // 3: likewise.v1.ListVideoStatesResponse
+	(*ListedVideo)(nil),               // 4: likewise.v1.ListedVideo
+	(*ListTopVideosRequest)(nil),      // 5: likewise.v1.ListTopVideosRequest
+	(*ListTopVideosResponse)(nil),     // 6: likewise.v1.ListTopVideosResponse
+	(*TopVideo)(nil),                  // 7: likewise.v1.TopVideo
+	(*ListNetworksRequest)(nil),       // 8: likewise.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),      // 9: likewise.v1.ListNetworksResponse
+	(*Network)(nil),                   // 10: likewise.v1.Network
+	(*Activity)(nil),                  // 11: likewise.v1.Activity
+	(*VerifyVideoRequest)(nil),        // 12: likewise.v1.VerifyVideoRequest
+	(*VerifyVideoResponse)(nil),       // 13: likewise.v1.VerifyVideoResponse
+	(*Tally)(nil),                     // 14: likewise.v1.Tally
+	(*Drift)(nil),                     // 15: likewise.v1.Drift
+	(*ListRepairsRequest)(nil),        // 16: likewise.v1.ListRepairsRequest
+	(*ListRepairsResponse)(nil),       // 17: likewise.v1.ListRepairsResponse
+	(*Repair)(nil),                    // 18: likewise.v1.Repair
+	(*ListReactionsRequest)(nil),      // 19: likewise.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil),     // 20: likewise.v1.ListReactionsResponse
+	(*ListUserReactionsRequest)(nil),  // 21: likewise.v1.ListUserReactionsRequest
+	(*ListUserReactionsResponse)(nil), // 22: likewise.v1.ListUserReactionsResponse
+	(*MergeUsersRequest)(nil),         // 23: likewise.v1.MergeUsersRequest
+	(*MergeUsersResponse)(nil),        // 24: likewise.v1.MergeUsersResponse
+	(*MergeVideosRequest)(nil),        // 25: likewise.v1.MergeVideosRequest
+	(*MergeVideosResponse)(nil),       // 26: likewise.v1.MergeVideosResponse
+	(*EraseUserRequest)(nil),          // 27: likewise.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),         // 28: likewise.v1.EraseUserResponse
+	(VideoState)(0),                   // 29: likewise.v1.VideoState
+	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
+	(*Counts)(nil),                    // 31: likewise.v1.Counts
+	(*ListedReaction)(nil),            // 32: likewise.v1.ListedReaction
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	23, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	23, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	23, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	29, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	29, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	29, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
 	4,  // 3: likewise.v1.ListVideoStatesResponse.videos:type_name -> likewise.v1.ListedVideo
-	23, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
-	24, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
+	29, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
+	30, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
 	7,  // 6: likewise.v1.ListTopVideosResponse.most_liked:type_name -> likewise.v1.TopVideo
 	7,  // 7: likewise.v1.ListTopVideosResponse.most_disliked:type_name -> likewise.v1.TopVideo
-	24, // 8: likewise.v1.ListTopVideosResponse.as_of:type_name -> google.protobuf.Timestamp
-	23, // 9: likewise.v1.TopVideo.state:type_name -> likewise.v1.VideoState
-	24, // 10: likewise.v1.ListNetworksRequest.start_time:type_name -> google.protobuf.Timestamp
-	24, // 11: likewise.v1.ListNetworksRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 8: likewise.v1.ListTopVideosResponse.as_of:type_name -> google.protobuf.Timestamp
+	29, // 9: likewise.v1.TopVideo.state:type_name -> likewise.v1.VideoState
+	30, // 10: likewise.v1.ListNetworksRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 11: likewise.v1.ListNetworksRequest.end_time:type_name -> google.protobuf.Timestamp
 	10, // 12: likewise.v1.ListNetworksResponse.networks:type_name -> likewise.v1.Network
 	11, // 13: likewise.v1.Network.total:type_name -> likewise.v1.Activity
 	11, // 14: likewise.v1.Network.bursts:type_name -> likewise.v1.Activity
-	24, // 15: likewise.v1.Activity.start_time:type_name -> google.protobuf.Timestamp
-	24, // 16: likewise.v1.Activity.end_time:type_name -> google.protobuf.Timestamp
-	25, // 17: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	30, // 15: likewise.v1.Activity.start_time:type_name -> google.protobuf.Timestamp
+	30, // 16: likewise.v1.Activity.end_time:type_name -> google.protobuf.Timestamp
+	31, // 17: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
 	14, // 18: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
 	14, // 19: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
 	15, // 20: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
@@ -1661,31 +2095,38 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	14, // 22: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
 	18, // 23: likewise.v1.ListRepairsResponse.repairs:type_name -> likewise.v1.Repair
 	15, // 24: likewise.v1.Repair.drift:type_name -> likewise.v1.Drift
-	24, // 25: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
-	26, // 26: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	24, // 27: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
-	24, // 28: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
-	0,  // 29: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 30: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
-	5,  // 31: likewise.v1.AdminService.ListTopVideos:input_type -> likewise.v1.ListTopVideosRequest
-	8,  // 32: likewise.v1.AdminService.ListNetworks:input_type -> likewise.v1.ListNetworksRequest
-	12, // 33: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	19, // 34: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
-	21, // 35: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	16, // 36: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
-	1,  // 37: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 38: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
-	6,  // 39: likewise.v1.AdminService.ListTopVideos:output_type -> likewise.v1.ListTopVideosResponse
-	9,  // 40: likewise.v1.AdminService.ListNetworks:output_type -> likewise.v1.ListNetworksResponse
-	13, // 41: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	20, // 42: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
-	22, // 43: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	17, // 44: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
-	37, // [37:45] is the sub-list for method output_type
-	29, // [29:37] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	30, // 25: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
+	32, // 26: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	32, // 27: likewise.v1.ListUserReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	30, // 28: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
+	30, // 29: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	0,  // 30: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 31: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
+	5,  // 32: likewise.v1.AdminService.ListTopVideos:input_type -> likewise.v1.ListTopVideosRequest
+	8,  // 33: likewise.v1.AdminService.ListNetworks:input_type -> likewise.v1.ListNetworksRequest
+	12, // 34: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	19, // 35: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	21, // 36: likewise.v1.AdminService.ListUserReactions:input_type -> likewise.v1.ListUserReactionsRequest
+	23, // 37: likewise.v1.AdminService.MergeUsers:input_type -> likewise.v1.MergeUsersRequest
+	25, // 38: likewise.v1.AdminService.MergeVideos:input_type -> likewise.v1.MergeVideosRequest
+	27, // 39: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	16, // 40: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
+	1,  // 41: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 42: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
+	6,  // 43: likewise.v1.AdminService.ListTopVideos:output_type -> likewise.v1.ListTopVideosResponse
+	9,  // 44: likewise.v1.AdminService.ListNetworks:output_type -> likewise.v1.ListNetworksResponse
+	13, // 45: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	20, // 46: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	22, // 47: likewise.v1.AdminService.ListUserReactions:output_type -> likewise.v1.ListUserReactionsResponse
+	24, // 48: likewise.v1.AdminService.MergeUsers:output_type -> likewise.v1.MergeUsersResponse
+	26, // 49: likewise.v1.AdminService.MergeVideos:output_type -> likewise.v1.MergeVideosResponse
+	28, // 50: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	17, // 51: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
+	41, // [41:52] is the sub-list for method output_type
+	30, // [30:41] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -1700,7 +2141,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

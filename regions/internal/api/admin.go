@@ -27,10 +27,15 @@ const repairPageToken = "%d.%d.%x" //nolint:gosec // not a secret
 var errNoReconciler = &auth.PermissionDeniedError{Message: "this server cannot verify counts"}
 
 // AdminService implements likewise.v1.AdminService. It is safe for concurrent use.
-type AdminService struct{ cfg Config }
+type AdminService struct {
+	cfg          Config
+	isKnownVideo func(storage.VideoID) bool
+}
 
 // NewAdminService returns an AdminService.
-func NewAdminService(cfg Config) *AdminService { return &AdminService{cfg: cfg} }
+func NewAdminService(cfg Config) *AdminService {
+	return &AdminService{cfg: cfg, isKnownVideo: cfg.videoMatcher()}
+}
 
 // SetVideoState sets the state of a video, and records the administrator in the audit log. It also writes that record
 // after an error, because the change may have been committed anyway.

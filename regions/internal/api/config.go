@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"regexp"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,6 +25,7 @@ type Config struct {
 	VideoStates   VideoStates
 	UserData      UserData
 	Eraser        Eraser
+	Merger        moderation.Merger
 	Limiter       *limits.Limiter
 	Authenticator *auth.Authenticator
 	Observer      *rpc.Observer
@@ -59,6 +61,16 @@ type Config struct {
 	WatchStreams, WatchStreamsPerClient int
 	// WatchReloadRate is how many videos a second the open streams of one client may reload. 0 means no limit.
 	WatchReloadRate int
+}
+
+// videoMatcher returns a predicate: does VideoIDs allow the id?
+func (c Config) videoMatcher() func(storage.VideoID) bool {
+	pattern := regexp.MustCompile(c.VideoIDs)
+	pattern.Longest() // "cat|cats" must match all of "cats"
+
+	return func(video storage.VideoID) bool {
+		return c.VideoIDs == "" || pattern.FindString(string(video)) == string(video)
+	}
 }
 
 // Router writes and reads reactions. It either runs an operation on this node or forwards it to another node.

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"regexp"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -22,9 +21,9 @@ var (
 
 // ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
 type ReactionService struct {
-	cfg      Config
-	videoIDs *regexp.Regexp
-	route    limits.SetFunc // Router.Set, with a bound on visitors' writes
+	cfg          Config
+	isKnownVideo func(storage.VideoID) bool
+	route        limits.SetFunc // Router.Set, with a bound on visitors' writes
 	// hubs send updated counts to streams. Streams that must not see dislikes have their own hub, so a dislike
 	// causes no event in these streams.
 	hubs map[visibility]*watch.Hub
@@ -32,8 +31,7 @@ type ReactionService struct {
 
 // NewReactionService returns a ReactionService, and registers its metrics. Its streams get updates only while Run runs.
 func NewReactionService(cfg Config) *ReactionService {
-	s := &ReactionService{cfg: cfg, videoIDs: regexp.MustCompile(cfg.VideoIDs)}
-	s.videoIDs.Longest() // "cat|cats" must match all of "cats"
+	s := &ReactionService{cfg: cfg, isKnownVideo: cfg.videoMatcher()}
 	s.route = limits.ShareWrites(visitorWrites, cfg.Router.Set)
 	s.addHubs()
 	return s
@@ -149,11 +147,6 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		resp.CountsIncludeChange = true
 	}
 	return resp, nil
-}
-
-// isKnownVideo reports whether Config.VideoIDs allows the id.
-func (s *ReactionService) isKnownVideo(video storage.VideoID) bool {
-	return s.cfg.VideoIDs == "" || s.videoIDs.FindString(string(video)) == string(video)
 }
 
 // GetReaction reads the caller's reaction to a video from the primary.

@@ -86,6 +86,22 @@ func (s *AdminService) ListReactions(ctx context.Context, req *likewisev1.ListRe
 	return &likewisev1.ListReactionsResponse{Reactions: reactions, NextPageToken: next}, err
 }
 
+// ListUserReactions lists a user's reactions, newest first. The audit log omits the user, who may be erased later.
+func (s *AdminService) ListUserReactions(
+	ctx context.Context, req *likewisev1.ListUserReactionsRequest,
+) (*likewisev1.ListUserReactionsResponse, error) {
+	user, ok := storage.EncodeUserID(req.GetUserId())
+	if !ok {
+		return nil, errBadUserID
+	}
+
+	caller, _ := auth.CallerFrom(ctx)
+	s.cfg.Audit.Info("listing the reactions of a user", zap.String("subject", caller.Subject))
+
+	reactions, next, err := readPage(ctx, s.cfg.UserData.ListByUser, user, req.GetPageToken(), req.GetPageSize())
+	return &likewisev1.ListUserReactionsResponse{Reactions: reactions, NextPageToken: next}, err
+}
+
 // EraseMe undoes the caller's reactions.
 func (s *ReactionService) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequest) (*likewisev1.EraseMeResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)

@@ -267,6 +267,10 @@ func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
 	return cli.ReadTopology(ctx, n.store)
 }
 
+func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
+	return storage.Slot(routing.SlotOf(string(video), string(user)))
+}
+
 func (n *node) openServer(ctx context.Context) (err error) {
 	cfg := n.cfg.Server
 	cfg.Listener = n.apiListener
@@ -279,6 +283,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		ReadChanges: changes.NewReader(n.store.DB).List,
 		UserData:    n.store,
 		Eraser:      n.eraser(),
+		Merger:      moderation.Merger{Store: n.store, SlotOf: slotOf},
 		Ranker:      moderation.NewRanker(n.store),
 		Reconciler:  n.reconciler(),
 		Routes:      n.routes,

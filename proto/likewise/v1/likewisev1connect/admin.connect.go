@@ -51,6 +51,14 @@ const (
 	// AdminServiceListReactionsProcedure is the fully-qualified name of the AdminService's
 	// ListReactions RPC.
 	AdminServiceListReactionsProcedure = "/likewise.v1.AdminService/ListReactions"
+	// AdminServiceListUserReactionsProcedure is the fully-qualified name of the AdminService's
+	// ListUserReactions RPC.
+	AdminServiceListUserReactionsProcedure = "/likewise.v1.AdminService/ListUserReactions"
+	// AdminServiceMergeUsersProcedure is the fully-qualified name of the AdminService's MergeUsers RPC.
+	AdminServiceMergeUsersProcedure = "/likewise.v1.AdminService/MergeUsers"
+	// AdminServiceMergeVideosProcedure is the fully-qualified name of the AdminService's MergeVideos
+	// RPC.
+	AdminServiceMergeVideosProcedure = "/likewise.v1.AdminService/MergeVideos"
 	// AdminServiceEraseUserProcedure is the fully-qualified name of the AdminService's EraseUser RPC.
 	AdminServiceEraseUserProcedure = "/likewise.v1.AdminService/EraseUser"
 	// AdminServiceListRepairsProcedure is the fully-qualified name of the AdminService's ListRepairs
@@ -90,6 +98,23 @@ type AdminServiceClient interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
+	// ListUserReactions lists the likes and dislikes of a user, newest first.
+	ListUserReactions(context.Context, *v1.ListUserReactionsRequest) (*v1.ListUserReactionsResponse, error)
+	// MergeUsers moves a user's reactions to another user, with their times. If both users have
+	// reacted to a video, the new user's reaction stays. A reaction stays with the old user if its
+	// video is deleted, or if the new user has a tombstone for the video. A later erasure of the new
+	// user covers the old user.
+	//
+	// A call does one step: repeat it with the reply's continuation_token until that token is empty.
+	// A failed step may be partly applied. Repeating a step or the whole merge is safe. Do not run
+	// merges in opposite directions at once.
+	MergeUsers(context.Context, *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error)
+	// MergeVideos moves a video's reactions to another video, in steps like MergeUsers. If a user has
+	// reacted to both videos, the reaction to the new video stays. A reaction stays with the old video
+	// if its user has a tombstone for the new video. Imported totals add up.
+	//
+	// The old video may have any state, and keeps that state. Disable it first to stop new reactions.
+	MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error)
 	// EraseUser erases the given user, as EraseMe erases the caller.
 	//
 	// A node serves this call only on its --ops-listen address.
@@ -150,6 +175,25 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listUserReactions: connect.NewClient[v1.ListUserReactionsRequest, v1.ListUserReactionsResponse](
+			httpClient,
+			baseURL+AdminServiceListUserReactionsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListUserReactions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		mergeUsers: connect.NewClient[v1.MergeUsersRequest, v1.MergeUsersResponse](
+			httpClient,
+			baseURL+AdminServiceMergeUsersProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("MergeUsers")),
+			connect.WithClientOptions(opts...),
+		),
+		mergeVideos: connect.NewClient[v1.MergeVideosRequest, v1.MergeVideosResponse](
+			httpClient,
+			baseURL+AdminServiceMergeVideosProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("MergeVideos")),
+			connect.WithClientOptions(opts...),
+		),
 		eraseUser: connect.NewClient[v1.EraseUserRequest, v1.EraseUserResponse](
 			httpClient,
 			baseURL+AdminServiceEraseUserProcedure,
@@ -168,14 +212,17 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // adminServiceClient implements AdminServiceClient.
 type adminServiceClient struct {
-	setVideoState   *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
-	listVideoStates *connect.Client[v1.ListVideoStatesRequest, v1.ListVideoStatesResponse]
-	listTopVideos   *connect.Client[v1.ListTopVideosRequest, v1.ListTopVideosResponse]
-	listNetworks    *connect.Client[v1.ListNetworksRequest, v1.ListNetworksResponse]
-	verifyVideo     *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
-	listReactions   *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
-	eraseUser       *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
-	listRepairs     *connect.Client[v1.ListRepairsRequest, v1.ListRepairsResponse]
+	setVideoState     *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
+	listVideoStates   *connect.Client[v1.ListVideoStatesRequest, v1.ListVideoStatesResponse]
+	listTopVideos     *connect.Client[v1.ListTopVideosRequest, v1.ListTopVideosResponse]
+	listNetworks      *connect.Client[v1.ListNetworksRequest, v1.ListNetworksResponse]
+	verifyVideo       *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
+	listReactions     *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
+	listUserReactions *connect.Client[v1.ListUserReactionsRequest, v1.ListUserReactionsResponse]
+	mergeUsers        *connect.Client[v1.MergeUsersRequest, v1.MergeUsersResponse]
+	mergeVideos       *connect.Client[v1.MergeVideosRequest, v1.MergeVideosResponse]
+	eraseUser         *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
+	listRepairs       *connect.Client[v1.ListRepairsRequest, v1.ListRepairsResponse]
 }
 
 // SetVideoState calls likewise.v1.AdminService.SetVideoState.
@@ -232,6 +279,33 @@ func (c *adminServiceClient) ListReactions(ctx context.Context, req *v1.ListReac
 	return nil, err
 }
 
+// ListUserReactions calls likewise.v1.AdminService.ListUserReactions.
+func (c *adminServiceClient) ListUserReactions(ctx context.Context, req *v1.ListUserReactionsRequest) (*v1.ListUserReactionsResponse, error) {
+	response, err := c.listUserReactions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// MergeUsers calls likewise.v1.AdminService.MergeUsers.
+func (c *adminServiceClient) MergeUsers(ctx context.Context, req *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error) {
+	response, err := c.mergeUsers.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// MergeVideos calls likewise.v1.AdminService.MergeVideos.
+func (c *adminServiceClient) MergeVideos(ctx context.Context, req *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error) {
+	response, err := c.mergeVideos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // EraseUser calls likewise.v1.AdminService.EraseUser.
 func (c *adminServiceClient) EraseUser(ctx context.Context, req *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {
 	response, err := c.eraseUser.CallUnary(ctx, connect.NewRequest(req))
@@ -282,6 +356,23 @@ type AdminServiceHandler interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
+	// ListUserReactions lists the likes and dislikes of a user, newest first.
+	ListUserReactions(context.Context, *v1.ListUserReactionsRequest) (*v1.ListUserReactionsResponse, error)
+	// MergeUsers moves a user's reactions to another user, with their times. If both users have
+	// reacted to a video, the new user's reaction stays. A reaction stays with the old user if its
+	// video is deleted, or if the new user has a tombstone for the video. A later erasure of the new
+	// user covers the old user.
+	//
+	// A call does one step: repeat it with the reply's continuation_token until that token is empty.
+	// A failed step may be partly applied. Repeating a step or the whole merge is safe. Do not run
+	// merges in opposite directions at once.
+	MergeUsers(context.Context, *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error)
+	// MergeVideos moves a video's reactions to another video, in steps like MergeUsers. If a user has
+	// reacted to both videos, the reaction to the new video stays. A reaction stays with the old video
+	// if its user has a tombstone for the new video. Imported totals add up.
+	//
+	// The old video may have any state, and keeps that state. Disable it first to stop new reactions.
+	MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error)
 	// EraseUser erases the given user, as EraseMe erases the caller.
 	//
 	// A node serves this call only on its --ops-listen address.
@@ -338,6 +429,25 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListUserReactionsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListUserReactionsProcedure,
+		svc.ListUserReactions,
+		connect.WithSchema(adminServiceMethods.ByName("ListUserReactions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceMergeUsersHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceMergeUsersProcedure,
+		svc.MergeUsers,
+		connect.WithSchema(adminServiceMethods.ByName("MergeUsers")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceMergeVideosHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceMergeVideosProcedure,
+		svc.MergeVideos,
+		connect.WithSchema(adminServiceMethods.ByName("MergeVideos")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceEraseUserHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceEraseUserProcedure,
 		svc.EraseUser,
@@ -365,6 +475,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceVerifyVideoHandler.ServeHTTP(w, r)
 		case AdminServiceListReactionsProcedure:
 			adminServiceListReactionsHandler.ServeHTTP(w, r)
+		case AdminServiceListUserReactionsProcedure:
+			adminServiceListUserReactionsHandler.ServeHTTP(w, r)
+		case AdminServiceMergeUsersProcedure:
+			adminServiceMergeUsersHandler.ServeHTTP(w, r)
+		case AdminServiceMergeVideosProcedure:
+			adminServiceMergeVideosHandler.ServeHTTP(w, r)
 		case AdminServiceEraseUserProcedure:
 			adminServiceEraseUserHandler.ServeHTTP(w, r)
 		case AdminServiceListRepairsProcedure:
@@ -400,6 +516,18 @@ func (UnimplementedAdminServiceHandler) VerifyVideo(context.Context, *v1.VerifyV
 
 func (UnimplementedAdminServiceHandler) ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListReactions is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListUserReactions(context.Context, *v1.ListUserReactionsRequest) (*v1.ListUserReactionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListUserReactions is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) MergeUsers(context.Context, *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.MergeUsers is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.MergeVideos is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {
