@@ -31,13 +31,13 @@ export function Chart({ feed, period }: { feed: Feed; period: Period }) {
         {reactions.map((reaction) => (
           <div class={reaction.toLowerCase()}>
             <dt>{reactionNames[reaction]}s</dt>
-            <dd>{digits(bars.reduce((sum, bar) => sum + bar[reaction], 0))}</dd>
+            <dd>{digits(bars.reduce((sum, bar) => sum + bar[reaction], 0))}{unloaded > 0 && '+'}</dd>
           </div>
         ))}
       </dl>
       <div class="chart" role="img" aria-label={`The last ${period.toLowerCase()} had up to ${count(peak, 'change')} per ${unit}.`}>
         <div class="bars">
-          {unloaded > 0 && <span class="unloaded" style={{ width: `${100 * unloaded}%` }}>{unloaded > 0.3 && 'Not fully loaded'}</span>}
+          {unloaded > 0 && <span class="unloaded" style={{ width: `${100 * unloaded}%` }}>{unloaded > 0.3 && 'Older changes are not loaded'}</span>}
           {bars.map((bar) => (
             <div key={bar.start} title={`${times.format(bar.start)}: ${count(total(bar), 'change')}`}>
               {reactions.filter((reaction) => bar[reaction] > 0).map((reaction) => (

@@ -52,7 +52,9 @@ export function Overview() {
         <TopVideos />
         <Card title="Latest changes" tools={pause}>
           <Await loaded={feed}>{({ latest }) => <Changes changes={latest} />}</Await>
-          {feed.data && !feed.error && <footer>{paused ? <Badge>paused</Badge> : <Badge tone="good">live</Badge>}</footer>}
+          {feed.data && !feed.error && (
+            <footer>Newest first {paused ? <Badge>paused</Badge> : <Badge tone="good">live</Badge>}</footer>
+          )}
         </Card>
       </div>
     </>

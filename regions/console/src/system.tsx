@@ -54,7 +54,7 @@ function Nodes({ regions, notes }: Report) {
             {nodes?.map((node) => (
               <tr>
                 <td class="fill half">{node.name}</td>
-                <td><Badge tone={node.state === 'alive' ? 'good' : 'warn'}>{node.state}</Badge></td>
+                <td><Badge tone={node.state === 'ready' ? 'good' : 'warn'}>{node.state}</Badge></td>
                 <td class="fill half wide soft"><span class="id" title={node.version}>{node.version}</span></td>
                 <td class="number">{node.slots}</td>
                 <td class="number">{followerLag(node)}</td>
