@@ -163,6 +163,8 @@ type Deps struct {
 	ReadOwn api.OwnReader
 	// ReadChanges serves ListChanges. Set it to changes.Reader.List. If it is nil, the node has no ChangeService.
 	ReadChanges api.ChangeReader
+	// Clears serves the calls that preview, make, list and undo clears.
+	Clears moderation.Clears
 	// Ranker serves ListTopVideos and ListNetworks.
 	Ranker *moderation.Ranker
 	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, the node rejects these calls.

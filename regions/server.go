@@ -134,6 +134,7 @@ func (s *Server) apiConfig() api.Config {
 		Eraser:                s.deps.Eraser,
 		Merger:                s.deps.Merger,
 		ReadOwn:               s.deps.ReadOwn,
+		Clears:                s.deps.Clears,
 		Ranker:                s.deps.Ranker,
 		Reconciler:            s.deps.Reconciler,
 		Clock:                 s.deps.Clock,

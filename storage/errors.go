@@ -66,6 +66,9 @@ func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q
 // ErrRestored stops the job that removes a deleted video's reactions, because the deletion has been undone.
 var ErrRestored = errors.New("the video was restored")
 
+// ErrErased means that a write would bring back a reaction of an erased user. Nothing was applied.
+var ErrErased = errors.New("the user was erased")
+
 // ErrInvalidCursor means that a cursor of the change log is damaged, or belongs to another database.
 var ErrInvalidCursor = errors.New("invalid cursor")
 

@@ -44,6 +44,14 @@ type Set struct {
 	// stay unchanged.
 	ReplaceBefore time.Time
 
+	// UserHash, if not empty, is the hash under which an erasure of User would be stored. The write then fails with
+	// ErrErased if ImportedTime is before the cutoff of such an erasure.
+	UserHash string
+
+	// ClearStart, if not zero, names the clear that removes this reaction. The transaction then also stores a record of
+	// the reaction, from which the clear can be undone. Such a write must have an ExpectedVersion.
+	ClearStart time.Time
+
 	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
 	DryRun bool
 

@@ -79,6 +79,12 @@ func (k hashKey) hash(user storage.UserID) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
+// Hasher returns the function that computes storage.Set.UserHash.
+func Hasher(ctx context.Context, db *sqldb.DB) (func(storage.UserID) string, error) {
+	key, _, err := readKey(ctx, db)
+	return key.hash, err
+}
+
 // id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 

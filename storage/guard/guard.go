@@ -22,6 +22,7 @@ const (
 	ImportTime       = true // an import does not overwrite a newer reaction
 	ImportStart      = true // a resumed import overwrites only reactions that are older than the import's first run
 	NewestLine       = true // if an import file has several records of one reaction, only the newest record is written
+	ErasureCutoff    = true // the undo of a clear reads the user's erasure while it holds the slot's lock
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability

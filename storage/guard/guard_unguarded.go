@@ -31,6 +31,7 @@ var (
 	ImportTime       = InForce("import-time")
 	ImportStart      = InForce("import-start")
 	NewestLine       = InForce("newest-line")
+	ErasureCutoff    = InForce("erasure-cutoff")
 	Cleanup          = InForce("cleanup")
 	VideoBarrier     = InForce("video-barrier")
 	LocalSettings    = InForce("local-settings")

@@ -1,5 +1,6 @@
 // Package retention deletes data that has expired. A [Sweeper] deletes old changes, old tombstones, expired
-// idempotency records and empty counter shards. [VideoCleanup] removes the reactions of videos that were deleted long ago.
+// idempotency records, old clears and empty counter shards. [VideoCleanup] removes the reactions of videos that were
+// deleted long ago.
 package retention
 
 import (
@@ -22,7 +23,7 @@ import (
 // Config configures a Sweeper.
 type Config struct {
 	Changes    time.Duration `name:"changes-retention" default:"168h" placeholder:"DURATION" group:"Background jobs:" help:"Keep changes in the change log for this time, at least --max-deadline plus 10s."`
-	Tombstones time.Duration `name:"tombstone-lifetime" default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep an undone reaction's version, and a count of zero, for this time. Keep it above --counts-max-stale and clients' retry time."`
+	Tombstones time.Duration `name:"tombstone-lifetime" default:"24h" placeholder:"DURATION" group:"Background jobs:" help:"Keep an undone reaction's version, a count of zero and the undo of a clear for this time. Keep it above --counts-max-stale and clients' retry time."`
 
 	// Idempotency is the lifetime of new idempotency records. It is only used to report their age in
 	// metrics: a record is deleted at the expiry time that is stored in it.
@@ -190,8 +191,8 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 		failed = cmp.Or(failed, err)
 	}
 
-	if slices.Contains(s.cfg.Slots(), 0) { // one node scans the counter shards of all slots
-		failed = cmp.Or(failed, s.sweepShards(ctx))
+	if slices.Contains(s.cfg.Slots(), 0) { // one node sweeps the counter shards and the clears of all slots
+		failed = cmp.Or(failed, s.sweepShards(ctx), s.sweepClears(ctx, "clears"), s.sweepClears(ctx, "cleared_reactions"))
 	}
 
 	if s.caughtUp {
@@ -219,6 +220,26 @@ func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (_
 		slots = unfinished
 	}
 	return slots, failed
+}
+
+// sweepClears deletes the expired rows from one of the two tables of clears. A clear's lifetime begins at its start, so
+// its rows expire before its tombstones, and within the time that an erasure promises.
+func (s *Sweeper) sweepClears(ctx context.Context, name string) error {
+	batch := min(1000, s.cfg.Rate)
+
+	for began := time.Now(); time.Since(began) < maxTurn; {
+		deleted, err := sqldb.Collect(ctx, s.store.Transact, pgx.RowTo[int], "retention_delete_"+name, s.cfg.Tombstones.Seconds(), batch)
+		if err != nil {
+			return fmt.Errorf("delete old %s: %w", name, err)
+		}
+		if len(deleted) == 0 {
+			break
+		}
+
+		s.deleted.WithLabelValues(name).Add(float64(len(deleted)))
+		s.pause(ctx, int64(len(deleted)))
+	}
+	return nil
 }
 
 // pause waits after a batch, so that the deletions stay within Config.Rate.

@@ -68,6 +68,7 @@ func slotColumns() []struct{ table, slot string } {
 		{table: "idempotency", slot: "slot"},
 		{table: "cursors", slot: "slot"},
 		{table: "audits", slot: "counter_slot"},
+		{table: "likewise_cleared_reactions", slot: "slot"},
 	}
 }
 

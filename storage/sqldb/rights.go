@@ -150,10 +150,10 @@ func (d *Traits) Grants(role string) []Grant {
 			{Rights: "SELECT", Tables: append([]string{"topology", "erasure_key"}, placements...)},
 			{Rights: "SELECT, INSERT", Tables: []string{"audits"}},
 			{Rights: "SELECT, UPDATE", Tables: []string{"slots", "likewise_video_sequence"}},
-			{Rights: "SELECT, INSERT, DELETE", Tables: []string{"changes"}},
+			{Rights: "SELECT, INSERT, DELETE", Tables: []string{"changes", "likewise_clears"}},
 			{Rights: "SELECT, INSERT, UPDATE", Tables: append(heartbeat,
 				"nodes", "videos", "cursors", "erasures", "likewise_imports", "likewise_merges")},
-			{Rights: "SELECT, INSERT, UPDATE, DELETE", Tables: []string{"reactions", "counter_shards", "idempotency"}},
+			{Rights: "SELECT, INSERT, UPDATE, DELETE", Tables: []string{"reactions", "counter_shards", "idempotency", "likewise_cleared_reactions"}},
 		}
 	case SiteRole:
 		return []Grant{{Rights: "SELECT", Tables: []string{"video_counts"}}}

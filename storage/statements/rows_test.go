@@ -49,6 +49,7 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	db.list()
 	db.reconcile()
 	db.eraseAndImport()
+	db.clearAndUndo()
 	db.sendRareStatements()
 	db.countAsynchronously()
 	db.ok(db.store.CountChanges(t.Context(), start.Snapshot.Position, 3*writesPerStep))
@@ -128,6 +129,9 @@ INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_befor
 SELECT video_id, 7, n, 0, 0, 0, 0, '', '', now() - n * INTERVAL '1 second' FROM videos, generate_series(2, 100) AS g (n) WHERE video_id IN ('video-1', 'video-3');
 INSERT INTO erasures (user_hash, user_id, cutoff, due_at) SELECT md5(video_id), '', now(), now() FROM videos;
 INSERT INTO likewise_merges SELECT user_hash, user_hash, cutoff, 'sealed' FROM erasures;
+INSERT INTO likewise_cleared_reactions (started_at, user_id, video_id, slot, reaction, version, updated_at)
+SELECT now() - least(slot, 100) * INTERVAL '1 minute', user_id, video_id, slot, 1, version, updated_at FROM reactions;
+INSERT INTO likewise_clears SELECT DISTINCT started_at, '' FROM likewise_cleared_reactions;
 ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
 
 // writesPerStep is the maximum number of reactions that one call of bigDatabase.write changes.
@@ -287,6 +291,20 @@ func (db bigDatabase) eraseAndImport() {
 	db.send("transfer_insert_states", []string{"closed"}, []int16{2})
 }
 
+func (db bigDatabase) clearAndUndo() {
+	clears := moderation.Clears{Store: db.store, Lifetime: time.Hour}
+	start := time.Now().Truncate(time.Second)
+	users := moderation.UsersWithPrefix("user-1")
+	selection := moderation.Selection{Users: users, Matches: func(e sqlstore.ListEntry) bool { return e.User == "user-1-8" }}
+
+	for range 2 {
+		db.ok(clears.Remove(db.Context(), moderation.Clear{Start: start}, selection, sqlstore.ListEntry{User: "user-1-8"}))
+		db.ok(clears.List(db.Context(), users, start, 5))
+		db.ok(clears.Undo(db.Context(), start, users, sqlstore.ListEntry{}))
+	}
+	db.send("read_cutoffs", []string{"27369b3bf4483e8dcfd85ba9a39a947f"}) // md5('hot')
+}
+
 // sendRareStatements sends the statements of a node's start, of failures and of follower reads.
 func (db bigDatabase) sendRareStatements() {
 	db.ok(db.store.Schema.Topology(db.Context()))
@@ -327,7 +345,7 @@ func (db bigDatabase) deleteOldRows() {
 	slots := func() []storage.Slot { return []storage.Slot{0, 200} }
 	db.runUntil(retention.New(db.store.DB, retention.Config{Changes: time.Hour, Tombstones: time.Hour, Rate: 50_000, Slots: slots, Log: zap.NewNop()}).Run,
 		"retention_delete_changes", "retention_delete_tombstones", "retention_delete_idempotency",
-		"retention_delete_shards", "retention_read_position", "retention_save_position")
+		"retention_delete_shards", "retention_read_position", "retention_save_position", "retention_delete_cleared_reactions")
 	db.ok(db.store.SetVideoState(db.Context(), "hot", storage.VideoDeleted))
 	db.runUntil(retention.VideoCleanup{Store: db.store, Slots: slots, Log: zap.NewNop()}.Run, "cleanup_list_reactions")
 }

@@ -159,7 +159,7 @@ func matches(pattern string) func(Statement) []string {
 
 func unqualifiedTables(t Statement) []string {
 	return compiled(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
-		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports|likewise_merges|likewise_video_sequence)\b`).FindAllString(t.SQL, -1)
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports|likewise_clears|likewise_cleared_reactions|likewise_merges|likewise_video_sequence)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Statement) (found []string) {
@@ -194,7 +194,7 @@ func changedTwice(t Statement) (found []string) {
 func isGlobal(table string) bool {
 	return slices.Contains([]string{
 		"videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports", "likewise_merges",
-		"likewise_video_sequence",
+		"likewise_video_sequence", "likewise_clears",
 	}, table)
 }
 
@@ -243,6 +243,7 @@ func otherConflict(t Statement) (found []string) {
 		"idempotency": "slot, user_id, video_id, key", "videos": "video_id", "nodes": "name", "heartbeat": "name", "cursors": "name, slot",
 		"topology": "epoch, slot", "placements": "placement, slot", "moves": "placement, slot", "likewise_versions": "version",
 		"erasures": "user_hash", "erasure_key": "id", "likewise_imports": "file_hash", "likewise_video_sequence": "id",
+		"likewise_clears": "started_at", "likewise_cleared_reactions": "started_at, user_id, video_id, slot",
 	}
 	for _, insert := range strings.Split(unquoted(t.SQL), "INSERT INTO ")[1:] {
 		table, _, _ := strings.Cut(insert, " ")

@@ -1747,6 +1747,733 @@ func (x *MergeVideosResponse) GetContinuationToken() string {
 	return ""
 }
 
+// Selection names the reactions to clear.
+type Selection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Selects the reactions of this user. The id is written as in the user's token.
+	UserId string `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// With user_id, selects only the user's reaction to this video.
+	VideoId string `protobuf:"bytes,2,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	// Selects the reactions of all users whose ids start with this text, within a time range.
+	UserPrefix string `protobuf:"bytes,3,opt,name=user_prefix,json=userPrefix,proto3" json:"user_prefix,omitempty"`
+	// With user_prefix, the start of the time range, inclusive.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// With user_prefix, the end of the time range, exclusive.
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Selects the reactions to all videos that do not match the node's --video-ids. A node without
+	// that flag refuses the call. On CockroachDB, the reactions of the last 5 seconds are omitted.
+	UnmatchedVideos bool `protobuf:"varint,6,opt,name=unmatched_videos,json=unmatchedVideos,proto3" json:"unmatched_videos,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Selection) Reset() {
+	*x = Selection{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Selection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Selection) ProtoMessage() {}
+
+func (x *Selection) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Selection.ProtoReflect.Descriptor instead.
+func (*Selection) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Selection) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *Selection) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *Selection) GetUserPrefix() string {
+	if x != nil {
+		return x.UserPrefix
+	}
+	return ""
+}
+
+func (x *Selection) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *Selection) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *Selection) GetUnmatchedVideos() bool {
+	if x != nil {
+		return x.UnmatchedVideos
+	}
+	return false
+}
+
+// PreviewClearRequest asks for one step of a preview.
+type PreviewClearRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Selection *Selection             `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	// The token of the previous reply, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PreviewClearRequest) Reset() {
+	*x = PreviewClearRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewClearRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewClearRequest) ProtoMessage() {}
+
+func (x *PreviewClearRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewClearRequest.ProtoReflect.Descriptor instead.
+func (*PreviewClearRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *PreviewClearRequest) GetSelection() *Selection {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+func (x *PreviewClearRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// PreviewClearResponse has the numbers of one step. The sums over all steps are exact, unless
+// reactions change meanwhile.
+type PreviewClearResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of selected reactions.
+	Reactions int64 `protobuf:"varint,1,opt,name=reactions,proto3" json:"reactions,omitempty"`
+	// Every video of these reactions, in no order. A video may appear in several steps.
+	Videos []*AffectedVideo `protobuf:"bytes,2,rep,name=videos,proto3" json:"videos,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PreviewClearResponse) Reset() {
+	*x = PreviewClearResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewClearResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewClearResponse) ProtoMessage() {}
+
+func (x *PreviewClearResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewClearResponse.ProtoReflect.Descriptor instead.
+func (*PreviewClearResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PreviewClearResponse) GetReactions() int64 {
+	if x != nil {
+		return x.Reactions
+	}
+	return 0
+}
+
+func (x *PreviewClearResponse) GetVideos() []*AffectedVideo {
+	if x != nil {
+		return x.Videos
+	}
+	return nil
+}
+
+func (x *PreviewClearResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// AffectedVideo is a video and the number of its selected reactions.
+type AffectedVideo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	VideoId       string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	Reactions     int64                  `protobuf:"varint,2,opt,name=reactions,proto3" json:"reactions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AffectedVideo) Reset() {
+	*x = AffectedVideo{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AffectedVideo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AffectedVideo) ProtoMessage() {}
+
+func (x *AffectedVideo) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AffectedVideo.ProtoReflect.Descriptor instead.
+func (*AffectedVideo) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *AffectedVideo) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *AffectedVideo) GetReactions() int64 {
+	if x != nil {
+		return x.Reactions
+	}
+	return 0
+}
+
+// ClearReactionsRequest asks for one step of a clear.
+type ClearReactionsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Selection *Selection             `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	// The token of the previous reply, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ClearReactionsRequest) Reset() {
+	*x = ClearReactionsRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearReactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearReactionsRequest) ProtoMessage() {}
+
+func (x *ClearReactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearReactionsRequest.ProtoReflect.Descriptor instead.
+func (*ClearReactionsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ClearReactionsRequest) GetSelection() *Selection {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+func (x *ClearReactionsRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// ClearReactionsResponse has the numbers of one step.
+type ClearReactionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id for UndoClear. A clear that finds no reaction is not stored.
+	ClearId string `protobuf:"bytes,1,opt,name=clear_id,json=clearId,proto3" json:"clear_id,omitempty"`
+	// The number of removed reactions.
+	Removed int64 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The number of reactions that this step kept, because their users changed them meanwhile.
+	Left int64 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`
+	// The clear's start plus --tombstone-lifetime. Later, the clear cannot be continued or undone.
+	UndoDeadline *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=undo_deadline,json=undoDeadline,proto3" json:"undo_deadline,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,5,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ClearReactionsResponse) Reset() {
+	*x = ClearReactionsResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearReactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearReactionsResponse) ProtoMessage() {}
+
+func (x *ClearReactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearReactionsResponse.ProtoReflect.Descriptor instead.
+func (*ClearReactionsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ClearReactionsResponse) GetClearId() string {
+	if x != nil {
+		return x.ClearId
+	}
+	return ""
+}
+
+func (x *ClearReactionsResponse) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *ClearReactionsResponse) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *ClearReactionsResponse) GetUndoDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UndoDeadline
+	}
+	return nil
+}
+
+func (x *ClearReactionsResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// UndoClearRequest asks for one step of an undo.
+type UndoClearRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id from ClearReactions or ListClears.
+	ClearId string `protobuf:"bytes,1,opt,name=clear_id,json=clearId,proto3" json:"clear_id,omitempty"`
+	// If set, only the reactions of this user are restored.
+	UserId string `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// The token of the previous reply, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *UndoClearRequest) Reset() {
+	*x = UndoClearRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoClearRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoClearRequest) ProtoMessage() {}
+
+func (x *UndoClearRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoClearRequest.ProtoReflect.Descriptor instead.
+func (*UndoClearRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *UndoClearRequest) GetClearId() string {
+	if x != nil {
+		return x.ClearId
+	}
+	return ""
+}
+
+func (x *UndoClearRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *UndoClearRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// UndoClearResponse has the numbers of one step.
+type UndoClearResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of restored reactions.
+	Restored int64 `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The number of reactions that have changed since the clear, or whose user was erased, or whose
+	// video is deleted. After a deleted video is enabled, another undo restores its reactions.
+	Skipped int64 `protobuf:"varint,2,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,3,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *UndoClearResponse) Reset() {
+	*x = UndoClearResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoClearResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoClearResponse) ProtoMessage() {}
+
+func (x *UndoClearResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoClearResponse.ProtoReflect.Descriptor instead.
+func (*UndoClearResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *UndoClearResponse) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+func (x *UndoClearResponse) GetSkipped() int64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *UndoClearResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// ListClearsRequest asks for one step of the list of clears.
+type ListClearsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, only the reactions of this user count.
+	UserId string `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// The token of the previous reply, or empty for the first step.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListClearsRequest) Reset() {
+	*x = ListClearsRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListClearsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListClearsRequest) ProtoMessage() {}
+
+func (x *ListClearsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListClearsRequest.ProtoReflect.Descriptor instead.
+func (*ListClearsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ListClearsRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *ListClearsRequest) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// ListClearsResponse has the clears of one step. Any step may be empty.
+type ListClearsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Clears []*Clear               `protobuf:"bytes,1,rep,name=clears,proto3" json:"clears,omitempty"`
+	// The token for the next step. It is empty after the last step.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListClearsResponse) Reset() {
+	*x = ListClearsResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListClearsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListClearsResponse) ProtoMessage() {}
+
+func (x *ListClearsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListClearsResponse.ProtoReflect.Descriptor instead.
+func (*ListClearsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ListClearsResponse) GetClears() []*Clear {
+	if x != nil {
+		return x.Clears
+	}
+	return nil
+}
+
+func (x *ListClearsResponse) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+// Clear describes a clear that can be undone.
+type Clear struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ClearId   string                 `protobuf:"bytes,1,opt,name=clear_id,json=clearId,proto3" json:"clear_id,omitempty"`
+	Selection *Selection             `protobuf:"bytes,2,opt,name=selection,proto3" json:"selection,omitempty"`
+	// The administrator who made the clear.
+	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The start of the clear.
+	Time *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// The clear can be undone until this time.
+	UndoDeadline *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=undo_deadline,json=undoDeadline,proto3" json:"undo_deadline,omitempty"`
+	// The number of removed reactions that no undo has handled. The count stops at 10,000.
+	Reactions     int64 `protobuf:"varint,6,opt,name=reactions,proto3" json:"reactions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Clear) Reset() {
+	*x = Clear{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Clear) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Clear) ProtoMessage() {}
+
+func (x *Clear) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Clear.ProtoReflect.Descriptor instead.
+func (*Clear) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Clear) GetClearId() string {
+	if x != nil {
+		return x.ClearId
+	}
+	return ""
+}
+
+func (x *Clear) GetSelection() *Selection {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+func (x *Clear) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Clear) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Clear) GetUndoDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UndoDeadline
+	}
+	return nil
+}
+
+func (x *Clear) GetReactions() int64 {
+	if x != nil {
+		return x.Reactions
+	}
+	return 0
+}
+
 // EraseUserRequest names the user to erase.
 type EraseUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1758,7 +2485,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[27]
+	mi := &file_likewise_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +2497,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[27]
+	mi := &file_likewise_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +2510,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EraseUserRequest) GetUserId() string {
@@ -1809,7 +2536,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[28]
+	mi := &file_likewise_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2548,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[28]
+	mi := &file_likewise_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2561,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
@@ -2000,13 +2727,65 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\x05added\x18\x01 \x01(\x03R\x05added\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12\x12\n" +
 	"\x04left\x18\x03 \x01(\x03R\x04left\x12-\n" +
-	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\"+\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\"\x86\x06\n" +
+	"\tSelection\x12\x17\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x19\n" +
+	"\bvideo_id\x18\x02 \x01(\tR\avideoId\x12\x1f\n" +
+	"\vuser_prefix\x18\x03 \x01(\tR\n" +
+	"userPrefix\x129\n" +
+	"\n" +
+	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12)\n" +
+	"\x10unmatched_videos\x18\x06 \x01(\bR\x0funmatchedVideos:\x86\x04\xbaH\x82\x04\x1a\xad\x01\n" +
+	"\tselection\x12Bmust have exactly one of user_id, user_prefix and unmatched_videos\x1a\\[this.user_id != '', this.user_prefix != '', this.unmatched_videos].exists_one(given, given)\x1ai\n" +
+	"\x12selection.video_id\x12(must have a user_id if it has a video_id\x1a)this.video_id == '' || this.user_id != ''\x1a\xe4\x01\n" +
+	"\x0fselection.times\x12Pmust have a user_prefix, a start_time and a later end_time, or none of the three\x1a\x7fthis.user_prefix != '' ? has(this.start_time) && this.start_time < this.end_time : !has(this.start_time) && !has(this.end_time)\"\x82\x01\n" +
+	"\x13PreviewClearRequest\x12<\n" +
+	"\tselection\x18\x01 \x01(\v2\x16.likewise.v1.SelectionB\x06\xbaH\x03\xc8\x01\x01R\tselection\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\"\x97\x01\n" +
+	"\x14PreviewClearResponse\x12\x1c\n" +
+	"\treactions\x18\x01 \x01(\x03R\treactions\x122\n" +
+	"\x06videos\x18\x02 \x03(\v2\x1a.likewise.v1.AffectedVideoR\x06videos\x12-\n" +
+	"\x12continuation_token\x18\x03 \x01(\tR\x11continuationToken\"H\n" +
+	"\rAffectedVideo\x12\x19\n" +
+	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12\x1c\n" +
+	"\treactions\x18\x02 \x01(\x03R\treactions\"\x84\x01\n" +
+	"\x15ClearReactionsRequest\x12<\n" +
+	"\tselection\x18\x01 \x01(\v2\x16.likewise.v1.SelectionB\x06\xbaH\x03\xc8\x01\x01R\tselection\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\"\xd1\x01\n" +
+	"\x16ClearReactionsResponse\x12\x19\n" +
+	"\bclear_id\x18\x01 \x01(\tR\aclearId\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\x03R\x04left\x12?\n" +
+	"\rundo_deadline\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\fundoDeadline\x12-\n" +
+	"\x12continuation_token\x18\x05 \x01(\tR\x11continuationToken\"u\n" +
+	"\x10UndoClearRequest\x12\x19\n" +
+	"\bclear_id\x18\x01 \x01(\tR\aclearId\x12\x17\n" +
+	"\auser_id\x18\x02 \x01(\tR\x06userId\x12-\n" +
+	"\x12continuation_token\x18\x03 \x01(\tR\x11continuationToken\"x\n" +
+	"\x11UndoClearResponse\x12\x1a\n" +
+	"\brestored\x18\x01 \x01(\x03R\brestored\x12\x18\n" +
+	"\askipped\x18\x02 \x01(\x03R\askipped\x12-\n" +
+	"\x12continuation_token\x18\x03 \x01(\tR\x11continuationToken\"[\n" +
+	"\x11ListClearsRequest\x12\x17\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\"o\n" +
+	"\x12ListClearsResponse\x12*\n" +
+	"\x06clears\x18\x01 \x03(\v2\x12.likewise.v1.ClearR\x06clears\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\"\xfd\x01\n" +
+	"\x05Clear\x12\x19\n" +
+	"\bclear_id\x18\x01 \x01(\tR\aclearId\x124\n" +
+	"\tselection\x18\x02 \x01(\v2\x16.likewise.v1.SelectionR\tselection\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12?\n" +
+	"\rundo_deadline\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\fundoDeadline\x12\x1c\n" +
+	"\treactions\x18\x06 \x01(\x03R\treactions\"+\n" +
 	"\x10EraseUserRequest\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\"\xa9\x01\n" +
 	"\x11EraseUserResponse\x122\n" +
 	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
 	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning2\xce\b\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\xa3\v\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12a\n" +
 	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12[\n" +
@@ -2017,7 +2796,12 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\x11ListUserReactions\x12%.likewise.v1.ListUserReactionsRequest\x1a&.likewise.v1.ListUserReactionsResponse\"\x03\x90\x02\x01\x12M\n" +
 	"\n" +
 	"MergeUsers\x12\x1e.likewise.v1.MergeUsersRequest\x1a\x1f.likewise.v1.MergeUsersResponse\x12P\n" +
-	"\vMergeVideos\x12\x1f.likewise.v1.MergeVideosRequest\x1a .likewise.v1.MergeVideosResponse\x12g\n" +
+	"\vMergeVideos\x12\x1f.likewise.v1.MergeVideosRequest\x1a .likewise.v1.MergeVideosResponse\x12X\n" +
+	"\fPreviewClear\x12 .likewise.v1.PreviewClearRequest\x1a!.likewise.v1.PreviewClearResponse\"\x03\x90\x02\x01\x12Y\n" +
+	"\x0eClearReactions\x12\".likewise.v1.ClearReactionsRequest\x1a#.likewise.v1.ClearReactionsResponse\x12J\n" +
+	"\tUndoClear\x12\x1d.likewise.v1.UndoClearRequest\x1a\x1e.likewise.v1.UndoClearResponse\x12R\n" +
+	"\n" +
+	"ListClears\x12\x1e.likewise.v1.ListClearsRequest\x1a\x1f.likewise.v1.ListClearsResponse\"\x03\x90\x02\x01\x12g\n" +
 	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12U\n" +
 	"\vListRepairs\x12\x1f.likewise.v1.ListRepairsRequest\x1a .likewise.v1.ListRepairsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
@@ -2033,7 +2817,7 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_likewise_v1_admin_proto_goTypes = []any{
 	(*SetVideoStateRequest)(nil),      // 0: likewise.v1.SetVideoStateRequest
 	(*SetVideoStateResponse)(nil),     // 1: likewise.v1.SetVideoStateResponse
@@ -2062,32 +2846,43 @@ var file_likewise_v1_admin_proto_goTypes = []any{
 	(*MergeUsersResponse)(nil),        // 24: likewise.v1.MergeUsersResponse
 	(*MergeVideosRequest)(nil),        // 25: likewise.v1.MergeVideosRequest
 	(*MergeVideosResponse)(nil),       // 26: likewise.v1.MergeVideosResponse
-	(*EraseUserRequest)(nil),          // 27: likewise.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),         // 28: likewise.v1.EraseUserResponse
-	(VideoState)(0),                   // 29: likewise.v1.VideoState
-	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
-	(*Counts)(nil),                    // 31: likewise.v1.Counts
-	(*ListedReaction)(nil),            // 32: likewise.v1.ListedReaction
+	(*Selection)(nil),                 // 27: likewise.v1.Selection
+	(*PreviewClearRequest)(nil),       // 28: likewise.v1.PreviewClearRequest
+	(*PreviewClearResponse)(nil),      // 29: likewise.v1.PreviewClearResponse
+	(*AffectedVideo)(nil),             // 30: likewise.v1.AffectedVideo
+	(*ClearReactionsRequest)(nil),     // 31: likewise.v1.ClearReactionsRequest
+	(*ClearReactionsResponse)(nil),    // 32: likewise.v1.ClearReactionsResponse
+	(*UndoClearRequest)(nil),          // 33: likewise.v1.UndoClearRequest
+	(*UndoClearResponse)(nil),         // 34: likewise.v1.UndoClearResponse
+	(*ListClearsRequest)(nil),         // 35: likewise.v1.ListClearsRequest
+	(*ListClearsResponse)(nil),        // 36: likewise.v1.ListClearsResponse
+	(*Clear)(nil),                     // 37: likewise.v1.Clear
+	(*EraseUserRequest)(nil),          // 38: likewise.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),         // 39: likewise.v1.EraseUserResponse
+	(VideoState)(0),                   // 40: likewise.v1.VideoState
+	(*timestamppb.Timestamp)(nil),     // 41: google.protobuf.Timestamp
+	(*Counts)(nil),                    // 42: likewise.v1.Counts
+	(*ListedReaction)(nil),            // 43: likewise.v1.ListedReaction
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	29, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	29, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	29, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	40, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	40, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	40, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
 	4,  // 3: likewise.v1.ListVideoStatesResponse.videos:type_name -> likewise.v1.ListedVideo
-	29, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
-	30, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
+	40, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
+	41, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
 	7,  // 6: likewise.v1.ListTopVideosResponse.most_liked:type_name -> likewise.v1.TopVideo
 	7,  // 7: likewise.v1.ListTopVideosResponse.most_disliked:type_name -> likewise.v1.TopVideo
-	30, // 8: likewise.v1.ListTopVideosResponse.as_of:type_name -> google.protobuf.Timestamp
-	29, // 9: likewise.v1.TopVideo.state:type_name -> likewise.v1.VideoState
-	30, // 10: likewise.v1.ListNetworksRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 11: likewise.v1.ListNetworksRequest.end_time:type_name -> google.protobuf.Timestamp
+	41, // 8: likewise.v1.ListTopVideosResponse.as_of:type_name -> google.protobuf.Timestamp
+	40, // 9: likewise.v1.TopVideo.state:type_name -> likewise.v1.VideoState
+	41, // 10: likewise.v1.ListNetworksRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 11: likewise.v1.ListNetworksRequest.end_time:type_name -> google.protobuf.Timestamp
 	10, // 12: likewise.v1.ListNetworksResponse.networks:type_name -> likewise.v1.Network
 	11, // 13: likewise.v1.Network.total:type_name -> likewise.v1.Activity
 	11, // 14: likewise.v1.Network.bursts:type_name -> likewise.v1.Activity
-	30, // 15: likewise.v1.Activity.start_time:type_name -> google.protobuf.Timestamp
-	30, // 16: likewise.v1.Activity.end_time:type_name -> google.protobuf.Timestamp
-	31, // 17: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	41, // 15: likewise.v1.Activity.start_time:type_name -> google.protobuf.Timestamp
+	41, // 16: likewise.v1.Activity.end_time:type_name -> google.protobuf.Timestamp
+	42, // 17: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
 	14, // 18: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
 	14, // 19: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
 	15, // 20: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
@@ -2095,38 +2890,56 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	14, // 22: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
 	18, // 23: likewise.v1.ListRepairsResponse.repairs:type_name -> likewise.v1.Repair
 	15, // 24: likewise.v1.Repair.drift:type_name -> likewise.v1.Drift
-	30, // 25: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
-	32, // 26: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	32, // 27: likewise.v1.ListUserReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	30, // 28: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
-	30, // 29: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
-	0,  // 30: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 31: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
-	5,  // 32: likewise.v1.AdminService.ListTopVideos:input_type -> likewise.v1.ListTopVideosRequest
-	8,  // 33: likewise.v1.AdminService.ListNetworks:input_type -> likewise.v1.ListNetworksRequest
-	12, // 34: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	19, // 35: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
-	21, // 36: likewise.v1.AdminService.ListUserReactions:input_type -> likewise.v1.ListUserReactionsRequest
-	23, // 37: likewise.v1.AdminService.MergeUsers:input_type -> likewise.v1.MergeUsersRequest
-	25, // 38: likewise.v1.AdminService.MergeVideos:input_type -> likewise.v1.MergeVideosRequest
-	27, // 39: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	16, // 40: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
-	1,  // 41: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 42: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
-	6,  // 43: likewise.v1.AdminService.ListTopVideos:output_type -> likewise.v1.ListTopVideosResponse
-	9,  // 44: likewise.v1.AdminService.ListNetworks:output_type -> likewise.v1.ListNetworksResponse
-	13, // 45: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	20, // 46: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
-	22, // 47: likewise.v1.AdminService.ListUserReactions:output_type -> likewise.v1.ListUserReactionsResponse
-	24, // 48: likewise.v1.AdminService.MergeUsers:output_type -> likewise.v1.MergeUsersResponse
-	26, // 49: likewise.v1.AdminService.MergeVideos:output_type -> likewise.v1.MergeVideosResponse
-	28, // 50: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	17, // 51: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
-	41, // [41:52] is the sub-list for method output_type
-	30, // [30:41] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	41, // 25: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
+	43, // 26: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	43, // 27: likewise.v1.ListUserReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	41, // 28: likewise.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	41, // 29: likewise.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	27, // 30: likewise.v1.PreviewClearRequest.selection:type_name -> likewise.v1.Selection
+	30, // 31: likewise.v1.PreviewClearResponse.videos:type_name -> likewise.v1.AffectedVideo
+	27, // 32: likewise.v1.ClearReactionsRequest.selection:type_name -> likewise.v1.Selection
+	41, // 33: likewise.v1.ClearReactionsResponse.undo_deadline:type_name -> google.protobuf.Timestamp
+	37, // 34: likewise.v1.ListClearsResponse.clears:type_name -> likewise.v1.Clear
+	27, // 35: likewise.v1.Clear.selection:type_name -> likewise.v1.Selection
+	41, // 36: likewise.v1.Clear.time:type_name -> google.protobuf.Timestamp
+	41, // 37: likewise.v1.Clear.undo_deadline:type_name -> google.protobuf.Timestamp
+	41, // 38: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
+	41, // 39: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	0,  // 40: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 41: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
+	5,  // 42: likewise.v1.AdminService.ListTopVideos:input_type -> likewise.v1.ListTopVideosRequest
+	8,  // 43: likewise.v1.AdminService.ListNetworks:input_type -> likewise.v1.ListNetworksRequest
+	12, // 44: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	19, // 45: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	21, // 46: likewise.v1.AdminService.ListUserReactions:input_type -> likewise.v1.ListUserReactionsRequest
+	23, // 47: likewise.v1.AdminService.MergeUsers:input_type -> likewise.v1.MergeUsersRequest
+	25, // 48: likewise.v1.AdminService.MergeVideos:input_type -> likewise.v1.MergeVideosRequest
+	28, // 49: likewise.v1.AdminService.PreviewClear:input_type -> likewise.v1.PreviewClearRequest
+	31, // 50: likewise.v1.AdminService.ClearReactions:input_type -> likewise.v1.ClearReactionsRequest
+	33, // 51: likewise.v1.AdminService.UndoClear:input_type -> likewise.v1.UndoClearRequest
+	35, // 52: likewise.v1.AdminService.ListClears:input_type -> likewise.v1.ListClearsRequest
+	38, // 53: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	16, // 54: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
+	1,  // 55: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 56: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
+	6,  // 57: likewise.v1.AdminService.ListTopVideos:output_type -> likewise.v1.ListTopVideosResponse
+	9,  // 58: likewise.v1.AdminService.ListNetworks:output_type -> likewise.v1.ListNetworksResponse
+	13, // 59: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	20, // 60: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	22, // 61: likewise.v1.AdminService.ListUserReactions:output_type -> likewise.v1.ListUserReactionsResponse
+	24, // 62: likewise.v1.AdminService.MergeUsers:output_type -> likewise.v1.MergeUsersResponse
+	26, // 63: likewise.v1.AdminService.MergeVideos:output_type -> likewise.v1.MergeVideosResponse
+	29, // 64: likewise.v1.AdminService.PreviewClear:output_type -> likewise.v1.PreviewClearResponse
+	32, // 65: likewise.v1.AdminService.ClearReactions:output_type -> likewise.v1.ClearReactionsResponse
+	34, // 66: likewise.v1.AdminService.UndoClear:output_type -> likewise.v1.UndoClearResponse
+	36, // 67: likewise.v1.AdminService.ListClears:output_type -> likewise.v1.ListClearsResponse
+	39, // 68: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	17, // 69: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
+	55, // [55:70] is the sub-list for method output_type
+	40, // [40:55] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -2141,7 +2954,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,6 +34,8 @@ type Config struct {
 	// ReadOwn serves the count requests that set own_reaction, which asks for the caller's reaction together with the
 	// counts. If ReadOwn is nil, these requests fail.
 	ReadOwn OwnReader
+	// Clears serves the calls that preview, make, list and undo clears.
+	Clears moderation.Clears
 	// Ranker serves ListTopVideos and ListNetworks.
 	Ranker *moderation.Ranker
 	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, these calls are rejected.

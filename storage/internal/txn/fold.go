@@ -56,6 +56,7 @@ type snapshot struct {
 	generations map[storage.VideoID]int64
 	rows        map[key]*row
 	records     map[recordKey]idempotencyRecord
+	cutoffs     map[string]time.Time // the cutoffs of erasures, by Set.UserHash
 }
 
 // Change is an entry in a slot's change log: one user's reaction to a video went from previous to next.
@@ -88,6 +89,7 @@ type Plan struct {
 	Changes []Change
 	deltas  map[storage.ShardKey]storage.Tally
 	records map[recordKey]idempotencyRecord
+	cleared []storage.Set // the writes by which a clear removes a reaction
 	Replies []Reply
 }
 
@@ -162,6 +164,12 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc
 		}
 	case hasState && !allowedIn(state, set):
 		return Reply{Err: &storage.VideoStateError{State: state}}
+	}
+
+	// An erasure is stored first, and then waits for the slots' locks. So either this transaction sees the erasure, or
+	// the erasure sees this write.
+	if guard.ErasureCutoff && set.ImportedTime.Before(snap.cutoffs[set.UserHash]) {
+		return Reply{Err: storage.ErrErased}
 	}
 
 	r := snap.rows[keyOf(set)]
@@ -310,6 +318,10 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 		r.updatedAt = time.Time{}
 	}
 	p.rows[keyOf(set)] = r
+
+	if !set.ClearStart.IsZero() {
+		p.cleared = append(p.cleared, set)
+	}
 
 	shard := storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
 	if !snap.async[set.Slot] {

@@ -228,6 +228,13 @@ func (snap *snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys 
 		snap.queueRecordReads(batch, texts, keys)
 	}
 
+	if len(keys.userHashes) > 0 {
+		var hash string
+		var cutoff time.Time
+		snap.cutoffs = map[string]time.Time{}
+		batch.Queue(texts["read_cutoffs"], keys.userHashes).Query(sqldb.ForEach([]any{&hash, &cutoff}, func() { snap.cutoffs[hash] = cutoff }))
+	}
+
 	var video storage.VideoID
 	var state storage.VideoState
 	var generation int64
@@ -294,6 +301,7 @@ func (r *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 // writeBatch returns the statements that store an attempt's plan. done is called for each statement that succeeds.
 func (r *Runner) writeBatch(texts sqldb.Statements, att *Attempt, done func()) *pgx.Batch {
 	batch := &pgx.Batch{}
+	att.queueCleared(batch, texts, done)
 	att.queueRows(batch, texts, done)
 	att.queueChanges(batch, texts, done)
 	att.queueShards(batch, texts, done)

@@ -17,10 +17,11 @@ import (
 
 // lookupKeys holds the distinct keys that a batch reads in its first round trip.
 type lookupKeys struct {
-	slots   []int64 // sorted
-	videos  []string
-	keys    []key
-	records []recordKey
+	slots      []int64 // sorted
+	videos     []string
+	keys       []key
+	records    []recordKey
+	userHashes []string // may repeat a hash
 }
 
 func newLookupKeys(sets []storage.Set) lookupKeys {
@@ -43,6 +44,9 @@ func newLookupKeys(sets []storage.Set) lookupKeys {
 		if k := recordKeyOf(set); k.name != "" && !records[k] {
 			records[k] = true
 			lookup.records = append(lookup.records, k)
+		}
+		if set.UserHash != "" {
+			lookup.userHashes = append(lookup.userHashes, set.UserHash)
 		}
 	}
 
@@ -68,6 +72,17 @@ func recordArgs(keys []recordKey, more ...any) []any {
 		sqldb.Column(keys, recordKey.videoID),
 		sqldb.Column(keys, func(k recordKey) string { return k.name }),
 	}, more...)
+}
+
+// queueCleared queues the statement that copies the reactions that clears remove. It must come before queueRows.
+func (att *Attempt) queueCleared(batch *pgx.Batch, texts sqldb.Statements, done func()) {
+	sets := att.Plan.cleared
+	if len(sets) == 0 {
+		return
+	}
+
+	starts := sqldb.Column(sets, func(set storage.Set) time.Time { return set.ClearStart })
+	batch.Queue(texts["insert_cleared_reactions"], keyArgs(sqldb.Column(sets, keyOf), starts)...).Exec(onSuccess(done))
 }
 
 // queueRows queues the statements that write each changed reaction row once, in its final state. done is

@@ -284,6 +284,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		UserData:    n.store,
 		Eraser:      n.eraser(),
 		Merger:      moderation.Merger{Store: n.store, SlotOf: slotOf},
+		Clears:      moderation.Clears{Store: n.store, Lifetime: n.cfg.Retention.Tombstones},
 		Ranker:      moderation.NewRanker(n.store),
 		Reconciler:  n.reconciler(),
 		Routes:      n.routes,

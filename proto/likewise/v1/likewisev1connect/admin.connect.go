@@ -59,6 +59,16 @@ const (
 	// AdminServiceMergeVideosProcedure is the fully-qualified name of the AdminService's MergeVideos
 	// RPC.
 	AdminServiceMergeVideosProcedure = "/likewise.v1.AdminService/MergeVideos"
+	// AdminServicePreviewClearProcedure is the fully-qualified name of the AdminService's PreviewClear
+	// RPC.
+	AdminServicePreviewClearProcedure = "/likewise.v1.AdminService/PreviewClear"
+	// AdminServiceClearReactionsProcedure is the fully-qualified name of the AdminService's
+	// ClearReactions RPC.
+	AdminServiceClearReactionsProcedure = "/likewise.v1.AdminService/ClearReactions"
+	// AdminServiceUndoClearProcedure is the fully-qualified name of the AdminService's UndoClear RPC.
+	AdminServiceUndoClearProcedure = "/likewise.v1.AdminService/UndoClear"
+	// AdminServiceListClearsProcedure is the fully-qualified name of the AdminService's ListClears RPC.
+	AdminServiceListClearsProcedure = "/likewise.v1.AdminService/ListClears"
 	// AdminServiceEraseUserProcedure is the fully-qualified name of the AdminService's EraseUser RPC.
 	AdminServiceEraseUserProcedure = "/likewise.v1.AdminService/EraseUser"
 	// AdminServiceListRepairsProcedure is the fully-qualified name of the AdminService's ListRepairs
@@ -115,6 +125,17 @@ type AdminServiceClient interface {
 	//
 	// The old video may have any state, and keeps that state. Disable it first to stop new reactions.
 	MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error)
+	// PreviewClear counts the reactions that ClearReactions would remove. A call does one step.
+	PreviewClear(context.Context, *v1.PreviewClearRequest) (*v1.PreviewClearResponse, error)
+	// ClearReactions removes the selected reactions, and stores them for UndoClear. A call does one
+	// step. The first step only returns the clear's id, so a lost reply never hides a removal. Every
+	// step is safe to repeat, but the repeat does not count the first attempt's removals.
+	ClearReactions(context.Context, *v1.ClearReactionsRequest) (*v1.ClearReactionsResponse, error)
+	// UndoClear restores the reactions that a clear has removed, with their original users, videos
+	// and times. A call does one step, which is safe to repeat.
+	UndoClear(context.Context, *v1.UndoClearRequest) (*v1.UndoClearResponse, error)
+	// ListClears lists the clears that can still be undone, newest first. A call does one step.
+	ListClears(context.Context, *v1.ListClearsRequest) (*v1.ListClearsResponse, error)
 	// EraseUser erases the given user, as EraseMe erases the caller.
 	//
 	// A node serves this call only on its --ops-listen address.
@@ -194,6 +215,32 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("MergeVideos")),
 			connect.WithClientOptions(opts...),
 		),
+		previewClear: connect.NewClient[v1.PreviewClearRequest, v1.PreviewClearResponse](
+			httpClient,
+			baseURL+AdminServicePreviewClearProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("PreviewClear")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		clearReactions: connect.NewClient[v1.ClearReactionsRequest, v1.ClearReactionsResponse](
+			httpClient,
+			baseURL+AdminServiceClearReactionsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ClearReactions")),
+			connect.WithClientOptions(opts...),
+		),
+		undoClear: connect.NewClient[v1.UndoClearRequest, v1.UndoClearResponse](
+			httpClient,
+			baseURL+AdminServiceUndoClearProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("UndoClear")),
+			connect.WithClientOptions(opts...),
+		),
+		listClears: connect.NewClient[v1.ListClearsRequest, v1.ListClearsResponse](
+			httpClient,
+			baseURL+AdminServiceListClearsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListClears")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		eraseUser: connect.NewClient[v1.EraseUserRequest, v1.EraseUserResponse](
 			httpClient,
 			baseURL+AdminServiceEraseUserProcedure,
@@ -221,6 +268,10 @@ type adminServiceClient struct {
 	listUserReactions *connect.Client[v1.ListUserReactionsRequest, v1.ListUserReactionsResponse]
 	mergeUsers        *connect.Client[v1.MergeUsersRequest, v1.MergeUsersResponse]
 	mergeVideos       *connect.Client[v1.MergeVideosRequest, v1.MergeVideosResponse]
+	previewClear      *connect.Client[v1.PreviewClearRequest, v1.PreviewClearResponse]
+	clearReactions    *connect.Client[v1.ClearReactionsRequest, v1.ClearReactionsResponse]
+	undoClear         *connect.Client[v1.UndoClearRequest, v1.UndoClearResponse]
+	listClears        *connect.Client[v1.ListClearsRequest, v1.ListClearsResponse]
 	eraseUser         *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
 	listRepairs       *connect.Client[v1.ListRepairsRequest, v1.ListRepairsResponse]
 }
@@ -306,6 +357,42 @@ func (c *adminServiceClient) MergeVideos(ctx context.Context, req *v1.MergeVideo
 	return nil, err
 }
 
+// PreviewClear calls likewise.v1.AdminService.PreviewClear.
+func (c *adminServiceClient) PreviewClear(ctx context.Context, req *v1.PreviewClearRequest) (*v1.PreviewClearResponse, error) {
+	response, err := c.previewClear.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ClearReactions calls likewise.v1.AdminService.ClearReactions.
+func (c *adminServiceClient) ClearReactions(ctx context.Context, req *v1.ClearReactionsRequest) (*v1.ClearReactionsResponse, error) {
+	response, err := c.clearReactions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// UndoClear calls likewise.v1.AdminService.UndoClear.
+func (c *adminServiceClient) UndoClear(ctx context.Context, req *v1.UndoClearRequest) (*v1.UndoClearResponse, error) {
+	response, err := c.undoClear.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListClears calls likewise.v1.AdminService.ListClears.
+func (c *adminServiceClient) ListClears(ctx context.Context, req *v1.ListClearsRequest) (*v1.ListClearsResponse, error) {
+	response, err := c.listClears.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // EraseUser calls likewise.v1.AdminService.EraseUser.
 func (c *adminServiceClient) EraseUser(ctx context.Context, req *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {
 	response, err := c.eraseUser.CallUnary(ctx, connect.NewRequest(req))
@@ -373,6 +460,17 @@ type AdminServiceHandler interface {
 	//
 	// The old video may have any state, and keeps that state. Disable it first to stop new reactions.
 	MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error)
+	// PreviewClear counts the reactions that ClearReactions would remove. A call does one step.
+	PreviewClear(context.Context, *v1.PreviewClearRequest) (*v1.PreviewClearResponse, error)
+	// ClearReactions removes the selected reactions, and stores them for UndoClear. A call does one
+	// step. The first step only returns the clear's id, so a lost reply never hides a removal. Every
+	// step is safe to repeat, but the repeat does not count the first attempt's removals.
+	ClearReactions(context.Context, *v1.ClearReactionsRequest) (*v1.ClearReactionsResponse, error)
+	// UndoClear restores the reactions that a clear has removed, with their original users, videos
+	// and times. A call does one step, which is safe to repeat.
+	UndoClear(context.Context, *v1.UndoClearRequest) (*v1.UndoClearResponse, error)
+	// ListClears lists the clears that can still be undone, newest first. A call does one step.
+	ListClears(context.Context, *v1.ListClearsRequest) (*v1.ListClearsResponse, error)
 	// EraseUser erases the given user, as EraseMe erases the caller.
 	//
 	// A node serves this call only on its --ops-listen address.
@@ -448,6 +546,32 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("MergeVideos")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServicePreviewClearHandler := connect.NewUnaryHandlerSimple(
+		AdminServicePreviewClearProcedure,
+		svc.PreviewClear,
+		connect.WithSchema(adminServiceMethods.ByName("PreviewClear")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceClearReactionsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceClearReactionsProcedure,
+		svc.ClearReactions,
+		connect.WithSchema(adminServiceMethods.ByName("ClearReactions")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceUndoClearHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceUndoClearProcedure,
+		svc.UndoClear,
+		connect.WithSchema(adminServiceMethods.ByName("UndoClear")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceListClearsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListClearsProcedure,
+		svc.ListClears,
+		connect.WithSchema(adminServiceMethods.ByName("ListClears")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceEraseUserHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceEraseUserProcedure,
 		svc.EraseUser,
@@ -481,6 +605,14 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceMergeUsersHandler.ServeHTTP(w, r)
 		case AdminServiceMergeVideosProcedure:
 			adminServiceMergeVideosHandler.ServeHTTP(w, r)
+		case AdminServicePreviewClearProcedure:
+			adminServicePreviewClearHandler.ServeHTTP(w, r)
+		case AdminServiceClearReactionsProcedure:
+			adminServiceClearReactionsHandler.ServeHTTP(w, r)
+		case AdminServiceUndoClearProcedure:
+			adminServiceUndoClearHandler.ServeHTTP(w, r)
+		case AdminServiceListClearsProcedure:
+			adminServiceListClearsHandler.ServeHTTP(w, r)
 		case AdminServiceEraseUserProcedure:
 			adminServiceEraseUserHandler.ServeHTTP(w, r)
 		case AdminServiceListRepairsProcedure:
@@ -528,6 +660,22 @@ func (UnimplementedAdminServiceHandler) MergeUsers(context.Context, *v1.MergeUse
 
 func (UnimplementedAdminServiceHandler) MergeVideos(context.Context, *v1.MergeVideosRequest) (*v1.MergeVideosResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.MergeVideos is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) PreviewClear(context.Context, *v1.PreviewClearRequest) (*v1.PreviewClearResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.PreviewClear is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ClearReactions(context.Context, *v1.ClearReactionsRequest) (*v1.ClearReactionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ClearReactions is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) UndoClear(context.Context, *v1.UndoClearRequest) (*v1.UndoClearResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.UndoClear is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListClears(context.Context, *v1.ListClearsRequest) (*v1.ListClearsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListClears is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {

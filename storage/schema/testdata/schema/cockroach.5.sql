@@ -343,9 +343,30 @@ CREATE TABLE IF NOT EXISTS likewise.likewise_video_sequence (
 -- The numbers start at 1.
 INSERT INTO likewise.likewise_video_sequence (id, next_number) VALUES (1, 1) ON CONFLICT (id) DO NOTHING;
 
+-- One row for each clear that has found a reaction. A clear's start is also its id. description holds the selection and the administrator. A selection may name a user, so the row expires with the clear's records.
+CREATE TABLE IF NOT EXISTS likewise.likewise_clears (
+    started_at  TIMESTAMPTZ NOT NULL,
+    description TEXT        NOT NULL,
+    CONSTRAINT likewise_clears_pkey PRIMARY KEY (started_at)
+) LOCALITY GLOBAL;
+
+-- One record for each reaction that a clear has removed. The record commits together with the removal. started_at names the clear. reaction and updated_at are from before the removal. version is the version of the tombstone.
+CREATE TABLE IF NOT EXISTS likewise.likewise_cleared_reactions (
+    started_at TIMESTAMPTZ NOT NULL,
+    user_id    TEXT        NOT NULL,
+    video_id   TEXT        NOT NULL,
+    slot       INT8        NOT NULL,
+    home_region public.crdb_internal_region NOT NULL AS (
+        CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-west1' WHEN slot <= 153 THEN 'europe-west1' WHEN slot <= 204 THEN 'europe-west4' ELSE 'asia-northeast1' END) STORED,
+    reaction   INT2        NOT NULL,
+    version    INT8        NOT NULL,
+    updated_at TIMESTAMPTZ NOT NULL,
+    CONSTRAINT likewise_cleared_reactions_pkey PRIMARY KEY (started_at, user_id, video_id, slot)
+) LOCALITY REGIONAL BY ROW AS home_region;
+
 -- The version is stored last: it marks the schema as complete.
 INSERT INTO likewise.likewise_versions (version, oldest_binary, schema_hash)
-VALUES (1, 1, 'b68296a6457249b3')
+VALUES (1, 1, '056de8cc17f6f7f4')
     ON CONFLICT (version) DO NOTHING;
 
 -- Nodes log in as likewise_write. It has no password: give it one, or certificates.
@@ -367,13 +388,13 @@ GRANT SELECT, INSERT ON TABLE likewise.audits TO likewise_write;
 GRANT SELECT, UPDATE ON TABLE likewise.slots, likewise.likewise_video_sequence TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, DELETE ON TABLE likewise.changes TO likewise_write;
+GRANT SELECT, INSERT, DELETE ON TABLE likewise.changes, likewise.likewise_clears TO likewise_write;
 
 -- Nodes.
 GRANT SELECT, INSERT, UPDATE ON TABLE likewise.nodes, likewise.videos, likewise.cursors, likewise.erasures, likewise.likewise_imports, likewise.likewise_merges TO likewise_write;
 
 -- Nodes.
-GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE likewise.reactions, likewise.counter_shards, likewise.idempotency TO likewise_write;
+GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE likewise.reactions, likewise.counter_shards, likewise.idempotency, likewise.likewise_cleared_reactions TO likewise_write;
 
 -- Nodes: a limit for every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';

@@ -18,3 +18,6 @@ ALTER TABLE likewise."cursors" DROP COLUMN IF EXISTS home_region;
 
 -- Drops the region column of audits for placement 1.
 ALTER TABLE likewise."audits" DROP COLUMN IF EXISTS home_region;
+
+-- Drops the region column of likewise_cleared_reactions for placement 1.
+ALTER TABLE likewise."likewise_cleared_reactions" DROP COLUMN IF EXISTS home_region;

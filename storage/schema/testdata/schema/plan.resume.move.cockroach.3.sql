@@ -65,6 +65,18 @@ ALTER TABLE likewise."audits" SET (schema_locked = false);
 -- This rewrites audits.
 ALTER TABLE likewise."audits" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
+-- Computes the new region of each row of likewise_cleared_reactions.
+-- This rewrites likewise_cleared_reactions.
+ALTER TABLE likewise."likewise_cleared_reactions" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+        CASE WHEN slot <= 63 THEN 'us-east1' WHEN slot <= 85 THEN 'southamerica-east1' WHEN slot <= 149 THEN 'europe-west1' WHEN slot <= 170 THEN 'southamerica-east1' WHEN slot <= 234 THEN 'asia-northeast1' ELSE 'southamerica-east1' END) STORED;
+
+-- Unlocks the schema of likewise_cleared_reactions for the next step, on versions that lock tables.
+ALTER TABLE likewise."likewise_cleared_reactions" SET (schema_locked = false);
+
+-- Moves the rows of likewise_cleared_reactions.
+-- This rewrites likewise_cleared_reactions.
+ALTER TABLE likewise."likewise_cleared_reactions" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+
 -- Activates the placement after the rows have moved: writes name the new regions, and each region serves the slots that it stores. Running nodes read the new epoch and placement within seconds.
 WITH moved AS (
     INSERT INTO likewise.placements (placement, slot, region)
@@ -78,6 +90,6 @@ SELECT 2, slot, region FROM moved
 
 -- Note: Run nodes in southamerica-east1 once the new epoch is active. Until they are up, the next region serves their slots.
 
--- Note: This rewrites reactions, counter_shards, changes, idempotency, cursors, audits: every row is read and written again. That takes hours for billions of rows, needs up to three times their space, and competes with requests. Nodes keep serving. See SHOW JOBS for progress.
+-- Note: This rewrites reactions, counter_shards, changes, idempotency, cursors, audits, likewise_cleared_reactions: every row is read and written again. That takes hours for billions of rows, needs up to three times their space, and competes with requests. Nodes keep serving. See SHOW JOBS for progress.
 
 -- Note: When all nodes have read the new epoch, the same plan drops the old columns.

@@ -1,0 +1,7 @@
+-- Deletes up to $2 records of clears that started at least $1 seconds ago.
+-- Index: likewise_cleared_reactions_pkey.
+-- Most rows read: 2 * $2.
+-- Regions accessed: all.
+DELETE FROM {{.Schema}}likewise_cleared_reactions WHERE ctid = ANY (ARRAY(
+  SELECT ctid FROM {{.Schema}}likewise_cleared_reactions WHERE started_at <= now() - $1::FLOAT8 * INTERVAL '1 second' ORDER BY started_at LIMIT $2::INT8))
+RETURNING 1;

@@ -1,0 +1,5 @@
+-- The cutoffs of some users' erasures. Sent only if the batch restores old reactions.
+-- Index: erasures_pkey.
+-- Most rows read: len($1).
+-- Regions accessed: the local replica.
+SELECT user_hash, cutoff FROM {{.Schema}}erasures WHERE user_hash = ANY ($1::TEXT[]);
