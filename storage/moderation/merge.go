@@ -154,10 +154,16 @@ func (m Merger) step(ctx context.Context, at MergePosition, page []sqlstore.List
 
 // move copies reactions to their new keys, removes the originals, and counts both in step.
 func (m Merger) move(ctx context.Context, reactions []sqlstore.ListEntry, rename renameFunc, step *MergeStep) error {
+	hash, err := erasure.Hasher(ctx, m.Store.DB)
+	if err != nil {
+		return err
+	}
+
 	copies := sqldb.Column(reactions, func(e sqlstore.ListEntry) storage.Set {
 		video, user := rename(e)
 		return storage.Set{
 			Slot: m.SlotOf(video, user), Video: video, User: user, Desired: e.Reaction, Cause: storage.CauseAdmin,
+			UserHash: hash(user), // the user may have been erased since the read
 			// No stored row is older than 1970, so a copy never replaces a row.
 			ImportedTime: e.UpdatedAt, ReplaceBefore: time.Unix(0, 0),
 		}
@@ -165,7 +171,7 @@ func (m Merger) move(ctx context.Context, reactions []sqlstore.ListEntry, rename
 
 	var removals []storage.Set
 	for i, reply := range m.Store.SetAll(ctx, copies...) {
-		if _, deleted := errors.AsType[*storage.VideoStateError](reply.Err); deleted {
+		if _, deleted := errors.AsType[*storage.VideoStateError](reply.Err); deleted || errors.Is(reply.Err, storage.ErrErased) {
 			continue
 		}
 		if reply.Err != nil {
