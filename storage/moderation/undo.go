@@ -3,6 +3,7 @@ package moderation
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -94,9 +95,11 @@ func (c Clears) restore(ctx context.Context, start time.Time, records []sqlstore
 		}
 	}
 
-	_, err = sqldb.Collect(ctx, c.Store.DB.Transact, pgx.RowTo[int], "clear_delete_records", start,
+	_, err = sqldb.Collect(ctx, c.Store.DB.Transact, pgx.RowTo[int], "clear_delete_records",
+		slices.Repeat([]time.Time{start}, len(handled)),
 		sqldb.Column(handled, func(e sqlstore.ListEntry) storage.UserID { return e.User }),
 		sqldb.Column(handled, func(e sqlstore.ListEntry) storage.VideoID { return e.Video }),
+		sqldb.Column(handled, func(e sqlstore.ListEntry) storage.Slot { return e.Slot }),
 		sqldb.Column(handled, func(e sqlstore.ListEntry) int64 { return e.Version }))
 	return step, err
 }
