@@ -38,8 +38,8 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},
 		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region that does not store their rows"},
 		{topology("plan", "--move-rows"), statusOK, "This rewrites slots, reactions"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 7 steps. Run the command again when all nodes use epoch 3"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "7 steps applied"},
+		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 8 steps. Run the command again when all nodes use epoch 3"},
+		{topology("apply", "--move-rows", "--yes"), statusOK, "8 steps applied"},
 		{topology("plan", "--move-rows"), statusOK, "There is nothing to do"},
 	} {
 		requireOutput(t, step.status, regexp.QuoteMeta(step.says), step.args...)

@@ -27,7 +27,7 @@ func TestMissingRightsComeWithWorkingGrants(t *testing.T) {
 		{storagetest.EmptyURL(t), "CREATE SCHEMA likewise", "GRANT USAGE.*GRANT CREATE ON SCHEMA"},
 		{
 			storagetest.URL(t), "REVOKE ALL ON likewise_versions FROM PUBLIC; GRANT DELETE ON changes, counter_shards TO $ROLE",
-			"GRANT DELETE ON likewise.idempotency, likewise.reactions TO",
+			"GRANT DELETE ON likewise.idempotency, likewise.likewise_cleared_reactions, likewise.likewise_clears, likewise.reactions TO",
 		},
 	} {
 		admin := storagetest.Conn(t, c.at)
