@@ -99,8 +99,15 @@ func (c Clears) Scan(
 
 // Remove does one step of a clear. It skips a reaction that has changed since the scan. Repeating a step is safe.
 func (c Clears) Remove(ctx context.Context, current Clear, selection Selection, after sqlstore.ListEntry) (ClearStep, error) {
-	if c.Store.DB.Clock().Now().Sub(current.Start) >= c.Lifetime {
-		return ClearStep{}, ErrNoClear // the sweeper would delete the new records at once
+	now, err := c.Store.DB.Now(ctx)
+	if err != nil {
+		return ClearStep{}, err
+	}
+
+	// The start comes from the client. Records with an old start would expire at once. Records with a future start would
+	// keep an erased user's id for too long. One second allows for the clock offset between database servers.
+	if age := now.Sub(current.Start); age >= c.Lifetime || age < -time.Second {
+		return ClearStep{}, ErrNoClear
 	}
 
 	page, next, err := c.Scan(ctx, selection, after)

@@ -135,6 +135,8 @@ func TestClearExpiresWithItsRecords(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoClear)
 	_, err = c.Remove(t.Context(), Clear{Start: expired}, Selection{}, sqlstore.ListEntry{})
 	require.ErrorIs(t, err, ErrNoClear)
+	_, err = c.Remove(t.Context(), Clear{Start: expired.AddDate(200, 0, 0)}, Selection{}, sqlstore.ListEntry{})
+	require.ErrorIs(t, err, ErrNoClear)
 
 	c.remove() // finds nothing, and so stores nothing
 	c.react(storage.Like)
