@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -30,6 +31,10 @@ var errNoReconciler = &auth.PermissionDeniedError{Message: "this server cannot v
 type AdminService struct {
 	cfg          Config
 	isKnownVideo func(storage.VideoID) bool
+
+	// merging lets a node run one step of a merge at a time. Concurrent steps in opposite directions could remove a
+	// reaction from both ids. Concurrent steps from one old id could copy a reaction twice.
+	merging sync.Mutex
 }
 
 // NewAdminService returns an AdminService.

@@ -30,6 +30,9 @@ func (s *AdminService) MergeUsers(ctx context.Context, req *likewisev1.MergeUser
 		return nil, &rpc.InvalidError{Field: "new_user_id", Message: errBadUserID.Message}
 	}
 
+	s.merging.Lock()
+	defer s.merging.Unlock()
+
 	step, next, err := mergeStep(ctx, s.cfg.Audit, "user", s.cfg.Merger.Users, oldID, newID, req.GetContinuationToken())
 	return &likewisev1.MergeUsersResponse{Added: step.Added, Removed: step.Removed, Left: step.Left, ContinuationToken: next}, err
 }
@@ -41,6 +44,9 @@ func (s *AdminService) MergeVideos(ctx context.Context, req *likewisev1.MergeVid
 	if !s.isKnownVideo(newID) {
 		return nil, &rpc.InvalidError{Field: "new_video_id", Message: "must match the pattern of --video-ids"}
 	}
+
+	s.merging.Lock()
+	defer s.merging.Unlock()
 
 	audit := s.cfg.Audit.With(zap.String("old_video_id", string(oldID)), zap.String("new_video_id", string(newID)))
 	step, next, err := mergeStep(ctx, audit, "video", s.cfg.Merger.Videos, oldID, newID, req.GetContinuationToken())

@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+	"golang.org/x/sync/errgroup"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/moderation"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -50,4 +52,18 @@ func TestMergeCallsContinueRefuseAndLogNoUser(t *testing.T) {
 
 	require.Equal(t, 4, lines.FilterField(zap.String("subject", "root")).Len())
 	require.NotContains(t, fmt.Sprint(lines.All()), "ann")
+
+	// Pairs of users merge in both directions at once. Each pair must keep one of its two likes.
+	var merges errgroup.Group
+	for i := 10; i < 30; i++ {
+		merges.Go(func() error {
+			_, err := admin.MergeUsers(ctx, &likewisev1.MergeUsersRequest{OldUserId: fmt.Sprint("ann", i), NewUserId: fmt.Sprint("ann", i^1)})
+			return err
+		})
+	}
+	require.NoError(t, merges.Wait())
+
+	kept, err := store.ListByVideo(ctx, "new", sqlstore.ListEntry{}, 100)
+	require.NoError(t, err)
+	require.Len(t, kept, 60)
 }
