@@ -72,6 +72,12 @@ func TestButtonInFirefox(t *testing.T) {
 	runScenarios(t, "firefox.mjs", firefox, site, n.Addr())
 }
 
+// R62: the console must pass the browser tests in example/console.mjs.
+func TestConsoleInChromium(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "data")
+	runScenarios(t, "console.mjs", lookPath(t, "chromium"), testcluster.Binary(t), postgresBin(t, "15")+"/psql", data, storagetest.EmptyURL(t))
+}
+
 // runScenarios runs a file of browser tests. args holds the file's name and then its arguments.
 func runScenarios(t *testing.T, args ...string) {
 	t.Helper()
