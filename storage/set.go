@@ -52,6 +52,10 @@ type Set struct {
 	// the reaction, from which the clear can be undone. Such a write must have an ExpectedVersion.
 	ClearStart time.Time
 
+	// Copy, if not nil, is the write by which a merge has copied this reaction. This write is then a no-op unless the
+	// key of Copy still has a reaction.
+	Copy *Set
+
 	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
 	DryRun bool
 

@@ -38,8 +38,6 @@ var errSameID = &MergeError{"new", "must differ from the old id"}
 // A merge makes two passes over the old id. The first pass copies each reaction, and then removes the original. So an
 // interruption loses nothing. The second pass counts the remaining reactions, which include the reactions that users
 // made behind the position of the first pass.
-//
-// Two merges in opposite directions must not run at once: each could remove the reaction that the other relies on.
 type Merger struct {
 	// Store must be running.
 	Store  *sqlstore.Store
@@ -188,6 +186,7 @@ func (m Merger) move(ctx context.Context, reactions []sqlstore.ListEntry, rename
 			e := reactions[i]
 			removals = append(removals, storage.Set{
 				Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, Cause: storage.CauseAdmin, ExpectedVersion: &e.Version,
+				Copy: &copies[i], // a concurrent merge may remove the copy first
 			})
 		}
 	}
@@ -199,7 +198,9 @@ func (m Merger) move(ctx context.Context, reactions []sqlstore.ListEntry, rename
 		if reply.Err != nil {
 			return reply.Err
 		}
-		step.Removed++
+		if reply.Result.Changed {
+			step.Removed++
+		}
 	}
 	return nil
 }

@@ -3,10 +3,12 @@ package moderation
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
@@ -17,6 +19,7 @@ import (
 type mergeTest struct {
 	*testing.T
 	Merger
+	url  string
 	conn *pgx.Conn
 	// race, if not nil, runs once, after a step has read its reactions and before it copies them.
 	race func()
@@ -24,7 +27,7 @@ type mergeTest struct {
 
 func newMergeTest(t *testing.T) *mergeTest {
 	url := storagetest.URL(t)
-	m := &mergeTest{T: t, conn: storagetest.Conn(t, url)}
+	m := &mergeTest{T: t, url: url, conn: storagetest.Conn(t, url)}
 	m.Store = storagetest.Open(t, url)
 	m.SlotOf = func(video storage.VideoID, user storage.UserID) storage.Slot {
 		if m.race != nil {
@@ -90,6 +93,39 @@ func TestMergeKeepsChoicesAndReportsRacingWrites(t *testing.T) {
 
 	require.Equal(t, "1 added, 2 removed, 1 left", mergeAll(t, m.Videos, "old", "new"), "a repeat")
 	require.Equal(t, "0 added, 0 removed, 4 left", mergeAll(t, m.Videos, "new", "old"), "a merge back loses nothing")
+}
+
+// Each node merges one user into the next user of a cycle. All users of the cycle like the same video.
+func TestMergesInCycleLoseNoReaction(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "the emulation of CockroachDB is not SERIALIZABLE")
+	m := newMergeTest(t)
+	nodes := []Merger{m.Merger, {Store: storagetest.Open(t, m.url)}, {Store: storagetest.Open(t, m.url)}}
+
+	for round := range 20 {
+		size := 2 + round%2
+		video := fmt.Sprint(round)
+		users := []string{"a" + video, "b" + video, "c" + video}[:size]
+		m.like(video, users...)
+
+		var reading, merges sync.WaitGroup
+		reading.Add(size)
+		for i, node := range nodes[:size] {
+			hasRead := sync.OnceFunc(reading.Done)
+			node.SlotOf = func(video storage.VideoID, user storage.UserID) storage.Slot {
+				hasRead()
+				reading.Wait() // all nodes copy at the same time
+				return m.SlotOf(video, user)
+			}
+			merges.Go(func() {
+				defer hasRead()
+				assert.Contains(t, mergeAll(t, node.Users, storage.UserID(users[i]), storage.UserID(users[(i+1)%size])), "0 added")
+			})
+		}
+		merges.Wait()
+	}
+
+	require.EqualValues(t, 20, storagetest.Number(t, m.conn, "SELECT count(DISTINCT video_id) FROM reactions WHERE reaction <> 0"))
 }
 
 func TestMergeAddsNothingToDeletedVideo(t *testing.T) {

@@ -99,7 +99,8 @@ type Traits struct {
 	lookup string
 	// FollowAt is the expression after AS OF SYSTEM TIME in follower reads.
 	FollowAt string
-	// OneSlot limits a write transaction to one slot, so that its rows are in one region.
+	// OneSlot limits a write transaction to one slot, so that its rows are in one region. Only [storage.Set.Copy] makes
+	// the transaction read another slot.
 	OneSlot bool
 	// gateways means that every host in a database URL accepts reads and writes, as on CockroachDB.
 	gateways bool

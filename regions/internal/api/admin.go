@@ -32,8 +32,7 @@ type AdminService struct {
 	cfg          Config
 	isKnownVideo func(storage.VideoID) bool
 
-	// merging lets a node run one step of a merge at a time. Concurrent steps in opposite directions could remove a
-	// reaction from both ids. Concurrent steps from one old id could copy a reaction twice.
+	// merging lets a node run one step of a merge at a time. Concurrent steps from one old id could copy a reaction twice.
 	merging sync.Mutex
 }
 

@@ -181,7 +181,7 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot counterSlotFunc
 	if !r.meets(set.ExpectedVersion) {
 		return Reply{Err: &storage.VersionMismatchError{Current: r.State}}
 	}
-	if guard.ImportTime && r.winsAgainst(set) {
+	if guard.ImportTime && r.winsAgainst(set) || snap.lacksCopy(set) {
 		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
 	}
 	if set.DryRun {
@@ -236,6 +236,11 @@ func (r *row) winsAgainst(set storage.Set) bool {
 		return false
 	}
 	return r.updatedAt.IsZero() || !r.updatedAt.Before(cmp.Or(set.ReplaceBefore, set.ImportedTime))
+}
+
+// lacksCopy reports whether the write relies on a copy of its reaction, and that copy is gone.
+func (snap *snapshot) lacksCopy(set storage.Set) bool {
+	return set.Copy != nil && cmp.Or(snap.rows[keyOf(*set.Copy)], &row{}).Reaction == storage.None
 }
 
 // checkLimits reports whether a write will store a reaction and an idempotency key, which count against the client's limits.

@@ -137,6 +137,17 @@ func (r *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	keys := newLookupKeys(sets)
 	texts, placement := r.db.SQL.ForSlots(keys.slots...)
 
+	// A merge's copies must not change before the commit. At READ COMMITTED, that takes the locks of their slots.
+	// CockroachDB is SERIALIZABLE, so reading the copies is enough, but they may be in any region.
+	if len(keys.copySlots) > 0 {
+		texts, placement = r.db.SQL.ForSlots()
+		if !r.db.SQL.Traits.OneSlot {
+			keys.slots = append(keys.slots, keys.copySlots...)
+			slices.Sort(keys.slots)
+			keys.slots = slices.Compact(keys.slots)
+		}
+	}
+
 	snap, err := r.lockAndRead(ctx, conn, texts, keys)
 	if err != nil {
 		return nil, r.newError(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, placement, nil)

@@ -18,8 +18,9 @@ import (
 // lookupKeys holds the distinct keys that a batch reads in its first round trip.
 type lookupKeys struct {
 	slots      []int64 // sorted
+	copySlots  []int64 // the slot of each Set.Copy
 	videos     []string
-	keys       []key
+	keys       []key // may repeat the key of a Set.Copy
 	records    []recordKey
 	userHashes []string // may repeat a hash
 }
@@ -47,6 +48,10 @@ func newLookupKeys(sets []storage.Set) lookupKeys {
 		}
 		if set.UserHash != "" {
 			lookup.userHashes = append(lookup.userHashes, set.UserHash)
+		}
+		if set.Copy != nil {
+			lookup.copySlots = append(lookup.copySlots, int64(set.Copy.Slot))
+			lookup.keys = append(lookup.keys, keyOf(*set.Copy))
 		}
 	}
 

@@ -116,8 +116,7 @@ type AdminServiceClient interface {
 	// user covers the old user.
 	//
 	// A call does one step: repeat it with the reply's continuation_token until that token is empty.
-	// A failed step may be partly applied. Repeating a step or the whole merge is safe. Do not run
-	// merges in opposite directions at once.
+	// A failed step may be partly applied. Repeating a step or the whole merge is safe.
 	MergeUsers(context.Context, *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error)
 	// MergeVideos moves a video's reactions to another video, in steps like MergeUsers. If a user has
 	// reacted to both videos, the reaction to the new video stays. A reaction stays with the old video
@@ -451,8 +450,7 @@ type AdminServiceHandler interface {
 	// user covers the old user.
 	//
 	// A call does one step: repeat it with the reply's continuation_token until that token is empty.
-	// A failed step may be partly applied. Repeating a step or the whole merge is safe. Do not run
-	// merges in opposite directions at once.
+	// A failed step may be partly applied. Repeating a step or the whole merge is safe.
 	MergeUsers(context.Context, *v1.MergeUsersRequest) (*v1.MergeUsersResponse, error)
 	// MergeVideos moves a video's reactions to another video, in steps like MergeUsers. If a user has
 	// reacted to both videos, the reaction to the new video stays. A reaction stays with the old video
