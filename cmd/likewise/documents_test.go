@@ -121,17 +121,16 @@ func TestDocumentedCommandsRun(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "the documents describe PostgreSQL")
 	// Other tests run these lines' commands: they take long, do not end, or need more than PostgreSQL and one node.
-	skipped := regexp.MustCompile(`^(demo|relay|resend|restore) ?|--follow|--join|--domain|--survive region --roles`)
+	skipped := regexp.MustCompile(`^(demo|relay|resend|restore|clear undo) ?|--follow|--join|--domain|--survive region --roles`)
 	serve := []string{"--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0", "--jwt-secret", cli.DevSecret}
 	dir, database, topologyDatabase := t.TempDir(), storagetest.EmptyURL(t), storagetest.URL(t)
-	node := startNode(t, slices.Concat([]string{"serve", "--region", "eu", "--database-url", database}, serve))
+	node := startNode(t, slices.Concat([]string{"serve", "--region", "eu", "--video-ids", ".+", "--database-url", database}, serve))
 	var state strings.Builder
 	require.NoError(t, cli.PrintJSON(&state, cli.Deployment{
 		PID: os.Getpid(), DatabaseURL: database, Regions: []cli.RegionAddrs{{Name: "eu", Addrs: []string{node.addr}, OpsAddrs: []string{node.ops}}},
 	}))
 	for name, content := range map[string]string{
 		"likewise-demo.json": state.String(),
-		"mallory.jsonl":      `{"created_at":"2020-01-01T00:00:00Z","reaction":"LIKE","user_id":"mallory","video_id":"dog"}`,
 		"ratings.csv":        "userId,movieId,rating,timestamp\n7,31,4.5,1260759144\n",
 		"counters.csv":       "video_id,likes,dislikes\nowl,3,1\n",
 		"likes.csv":          "user_id,video_id,reaction,created_at\n42,dog,LIKE,2020-01-01T00:00:00Z\n",

@@ -38,7 +38,7 @@ type commands struct {
 	Get     client.Get     `cmd:"" group:"Call a node:" help:"Print a user's reaction to a video."`
 	Counts  client.Counts  `cmd:"" group:"Call a node:" help:"Print the counts of videos."`
 	Top     client.Top     `cmd:"" group:"Call a node:" help:"List the most liked or most disliked videos."`
-	Video   client.Video   `cmd:"" group:"Call a node:" help:"Show, list, disable, enable or delete videos."`
+	Video   client.Video   `cmd:"" group:"Call a node:" help:"Show, list, disable, enable, delete or merge videos."`
 	Changes client.Changes `cmd:"" group:"Call a node:" help:"Print the changes of reactions as JSON lines."`
 	Console client.Console `cmd:"" group:"Call a node:" help:"Print a link to the web page that shows and manages the likes."`
 	Token   client.Token   `cmd:"" group:"Call a node:" help:"Sign a bearer token."`
@@ -57,13 +57,22 @@ type commands struct {
 	Import    admin.Import    `cmd:"" group:"Manage data:" help:"Import reactions from CSV or JSON lines."`
 	Export    admin.Export    `cmd:"" group:"Manage data:" help:"Export all reactions, or all counts."`
 	Restore   admin.Restore   `cmd:"" group:"Manage data:" help:"Replace all data by a backup of pg_dump."`
-	User      admin.User      `cmd:"" group:"Manage data:" help:"Clear, merge, erase or export one user's data."`
+	User      userCommands    `cmd:"" group:"Manage data:" help:"Clear, merge, erase or export one user's data."`
+	Clear     client.Clear    `cmd:"" group:"Manage data:" help:"Clean up after an attack, or undo a clear."`
 
 	Capacity capacity.Command `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`
 	SQL      admin.SQL        `cmd:"" name:"sql" group:"Plan:" help:"Print every SQL statement that a node can send."`
 
 	Version    cli.Version    `cmd:"" group:"Other:" help:"Print the version."`
 	Completion cli.Completion `cmd:"" group:"Other:" help:"Print a script for shell completion."`
+}
+
+// userCommands is the command "user". Only erase connects to the database; the other subcommands call a node.
+type userCommands struct {
+	Export client.UserExport `cmd:"" help:"List a user's reactions, newest first."`
+	Clear  client.UserClear  `cmd:"" help:"Remove all reactions of a user, or one."`
+	Merge  client.UserMerge  `cmd:"" help:"Move a user's reactions to another account."`
+	Erase  admin.UserErase   `cmd:"" help:"Undo a user's reactions, and let the user's id expire."`
 }
 
 func parserOptions() []kong.Option { return []kong.Option{kong.Description(description)} }

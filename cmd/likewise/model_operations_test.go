@@ -2,7 +2,7 @@ package main
 
 import (
 	"fmt"
-	"path/filepath"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +23,13 @@ var operations = map[string]func(*model) effect{
 	"erase by API":       (*model).eraseByAPI,
 	"erase by command":   (*model).eraseByCommand,
 	"clear":              (*model).clearUser,
-	"merge":              (*model).mergeUser,
+	"clear one reaction": (*model).clearReaction,
+	"clear by prefix":    (*model).clearPrefix,
+	"clear unmatched":    (*model).clearUnmatched,
+	"undo":               func(m *model) effect { return m.undoClears() },
+	"undo for one user":  func(m *model) effect { return m.undoClears(m.user) },
+	"merge users":        (*model).mergeUser,
+	"merge videos":       (*model).mergeVideo,
 	"import":             func(m *model) effect { return m.importLines("") },
 	"import --overwrite": func(m *model) effect { return m.importLines("--overwrite") },
 	"disable":            func(m *model) effect { return m.setState("disable") },
@@ -64,6 +70,7 @@ func (m *model) eraseByCommand() effect {
 // after the merge. The model knows no times, so it allows both results for such an id.
 func (m *model) recordErasure() effect {
 	m.erased = slices.Concat(m.erased, m.mergedInto[m.user], []string{m.user})
+	maps.DeleteFunc(m.cleared, func(p pair, _ reactions) bool { return m.isOfUser(p) })
 
 	return func(p pair) reactions {
 		if slices.Contains(m.mergedInto[m.user], p.user) {
@@ -74,8 +81,59 @@ func (m *model) recordErasure() effect {
 }
 
 func (m *model) clearUser() effect {
-	m.run("user", "clear", m.user, "--backup", filepath.Join(m.t.TempDir(), "backup"))
-	return undoIf(m.isOfUser)
+	m.run("user", "clear", m.user)
+	return m.recordClear(m.isOfUser)
+}
+
+func (m *model) clearReaction() effect {
+	m.run("user", "clear", m.user, "--video", m.video)
+	return m.recordClear(func(p pair) bool { return p == pair{m.video, m.user} })
+}
+
+func (m *model) clearPrefix() effect {
+	m.run("clear", "prefix", m.user[:1], "--from=2000-01-01T00:00:00Z", "--until=2100-01-01T00:00:00Z", "--yes")
+	return m.recordClear(func(p pair) bool { return p.user[0] == m.user[0] })
+}
+
+func (m *model) clearUnmatched() effect {
+	m.run("clear", "unmatched", "--yes")
+	return m.recordClear(func(p pair) bool { return p.video == "junk" })
+}
+
+// recordClear returns the effect of a clear. The effect also remembers the reactions that the clear may have removed.
+func (m *model) recordClear(selected func(pair) bool) effect {
+	return func(p pair) reactions {
+		if !selected(p) {
+			return nil
+		}
+
+		if m.stored[p] == storage.None && (m.clicks[p] != nil || m.rows[p] != storage.None) {
+			m.cleared[p] = slices.Concat(m.cleared[p], m.clicks[p], reactions{m.rows[p]})
+		}
+		return reactions{storage.None}
+	}
+}
+
+// undoClears undoes all clears, for all users or for one user.
+func (m *model) undoClears(user ...string) effect {
+	list, _ := m.run(append([]string{"clear", "list"}, user...)...)
+	for line := range strings.Lines(list) {
+		id, _, _ := strings.Cut(line, ":")
+		m.run(append([]string{"clear", "undo", id}, user...)...)
+	}
+
+	cleared := maps.Clone(m.cleared)
+
+	return func(p pair) reactions {
+		switch {
+		case cleared[p] == nil || m.states[p.video] == "delete" || user != nil && !m.isOfUser(p):
+			return nil
+		case time.Since(m.lastReacted[p]) > storage.MinTombstoneLifetime || slices.Contains(m.erased, p.user):
+			return append(cleared[p], storage.None) // the clear may have expired, or an erasure may cover a merged id
+		default:
+			return cleared[p]
+		}
+	}
 }
 
 // mergeUser merges into the newest user, who was never erased. The old id stays in use for one more pass.
@@ -87,6 +145,16 @@ func (m *model) mergeUser() effect {
 	m.mergedInto[newest] = append(m.mergedInto[m.user], m.user)
 
 	return func(p pair) reactions { return m.move(p, pair{p.video, m.user}, pair{p.video, newest}) }
+}
+
+// mergeVideo merges into another video. It enables all videos first, because the new video must not be deleted.
+func (m *model) mergeVideo() effect {
+	target := m.videos[(slices.Index(m.videos, m.video)+1)%len(m.videos)]
+
+	m.enableVideos()
+	m.run("video", "merge", m.video, target)
+
+	return func(p pair) reactions { return m.move(p, pair{m.video, p.user}, pair{target, p.user}) }
 }
 
 // move is the effect on p of moving a reaction. The source keeps its reaction only if the target has none.
@@ -117,12 +185,13 @@ func (m *model) insert(p pair, candidates ...storage.Reaction) reactions {
 	}
 }
 
-// importLines imports random reactions that are older than every click and erasure.
+// importLines imports random reactions that are older than every click and erasure. The video junk does not match
+// the node's pattern, so only an import can give it reactions.
 func (m *model) importLines(flags string) effect {
 	file := "video_id,user_id,reaction,created_at\n"
 	accepted := map[pair]storage.Reaction{}
 
-	for _, p := range m.shuffledPairs()[:30] {
+	for _, p := range append(m.shuffledPairs()[:30], pair{"junk", m.user}, pair{"junk", m.users[4]}) {
 		reaction := storage.Reaction(m.random.IntN(3))
 		file += fmt.Sprintf("%s,%s,%s,2020-01-01\n", p.video, p.user, reaction)
 

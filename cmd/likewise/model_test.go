@@ -27,7 +27,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R55, R58: each pass runs all operations in a random order, beside two writers. LIKEWISE_SEED repeats the
+// R55, R58, R62: each pass runs all operations in a random order, beside two writers. LIKEWISE_SEED repeats the
 // random choices, but not the timing.
 func TestModelMatchesServiceAfterRandomOperations(t *testing.T) {
 	t.Parallel()
@@ -73,6 +73,7 @@ type model struct {
 	states        map[string]string         // "disable" or "delete", by video
 	erased        []string
 	mergedInto    map[string][]string // the old ids of each user
+	cleared       map[pair]reactions  // the reactions that an undo may restore; NONE means that it may restore nothing
 
 	copied map[pair]storage.Reaction // an export, which the changes after cursor bring up to date
 	cursor string
@@ -86,7 +87,7 @@ type model struct {
 // newModel starts a node without limits, and without the job that would repair wrong counts.
 func newModel(t *testing.T, seed uint64) *model {
 	url := storagetest.EmptyURL(t)
-	args := strings.Fields(`serve --dev-secret --listen 127.0.0.1:0 --ops-listen 127.0.0.1:0 --deadline 30s
+	args := strings.Fields(`serve --dev-secret --listen 127.0.0.1:0 --ops-listen 127.0.0.1:0 --deadline 30s --video-ids [a-l]
 		--limit-reactions 0 --limit-calls 0 --limit-bytes 0 --reconcile-rate 0 --tombstone-lifetime 10s --deleted-retention 1ms`)
 	node := startNode(t, append(args, "--database-url", url))
 
@@ -97,6 +98,7 @@ func newModel(t *testing.T, seed uint64) *model {
 		lastReacted: map[pair]time.Time{},
 		states:      map[string]string{},
 		mergedInto:  map[string][]string{},
+		cleared:     map[pair]reactions{},
 	}
 }
 
@@ -133,6 +135,11 @@ func (m *model) step(name string) {
 	overwritten := m.replay(clicks, statesBefore)
 
 	for _, p := range slices.AppendSeq(pairs, maps.Keys(m.rows)) {
+		// A later reaction replaces the tombstone of a clear.
+		if slices.Max(slices.Concat(m.clicks[p], overwritten[p], reactions{m.stored[p]})) != storage.None {
+			delete(m.cleared, p)
+		}
+
 		want := allowed(p)
 		require.Subset(m.t, want, overwritten[p], "the previous reactions in the replies for %v", p)
 
@@ -279,15 +286,16 @@ func (m *model) call(user string, request proto.Message, scopes ...string) (prot
 }
 
 // run runs a command. The command may fail only by reporting reactions as left, because the writers keep reacting.
+// An undo may also find that its clear has just expired.
 func (m *model) run(args ...string) (stdout, stderr string) {
 	target := "--database-url=" + m.url
-	if args[0] == "video" {
+	if args[0] == "video" || args[0] == "clear" || args[0] == "user" && args[1] != "erase" {
 		target = "--addr=" + m.node.ops
 	}
 
 	status, stdout, stderr := invoke(m.t, append(args, target)...)
 	if status != cli.StatusOK {
-		require.Contains(m.t, stderr, "likewise: left ")
+		require.Regexp(m.t, "likewise: left |past its deadline", stderr)
 	}
 
 	return stdout, stderr

@@ -306,7 +306,7 @@ func (db database) export(t *testing.T, between func()) map[[2]string]string {
 		between()
 		page, err := db.store.ListAll(t.Context(), last)
 		return page[:min(len(page), 200)], err
-	}, func() {}))
+	}))
 	lines, err := csv.NewReader(&file).ReadAll()
 	require.NoError(t, err)
 	reactions := map[[2]string]string{}

@@ -86,70 +86,26 @@ func (e Eraser) finish(ctx context.Context, own record, merged []record) (record
 // undo sets a user's reactions to NONE. If before is not zero, it undoes only older reactions. It calls pause before
 // each chunk of reactions.
 func (e Eraser) undo(ctx context.Context, user storage.UserID, before time.Time, pause func()) error {
-	undo := Undo{Store: e.Store, User: user, Cause: storage.CauseErasure}
-	_, err := undo.remove(ctx, before, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		pause()
-		return chunk, nil
-	})
-	return err
-}
-
-// Undo sets one user's reactions to NONE, newest first. Unlike [Eraser], it does not record the user as erased.
-type Undo struct {
-	// Store must be running.
-	Store *sqlstore.Store
-	User  storage.UserID
-	Cause storage.Cause
-}
-
-// Undone is the result of an [Undo].
-type Undone struct {
-	Removed int `json:"removed"`
-	Left    int `json:"left"` // how many reactions the user still has, including new ones; invalid after an error
-}
-
-// PrepareFunc receives a chunk of a user's reactions, and returns the reactions to undo.
-type PrepareFunc func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)
-
-// Run lists the user's reactions in chunks, and passes each chunk to prepare. It undoes the reactions that prepare
-// returns, unless they have changed since the listing. It stops at the first error. Last, it counts the remaining
-// reactions.
-func (u Undo) Run(ctx context.Context, prepare PrepareFunc) (sum Undone, err error) {
-	if sum.Removed, err = u.remove(ctx, time.Time{}, prepare); err != nil {
-		return sum, err
-	}
-
-	err = sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		return u.Store.ListByUser(ctx, u.User, after, undoChunk)
-	}, func(sqlstore.ListEntry) error { sum.Left++; return nil })
-	return sum, err
-}
-
-// remove is like Run, but does not count the remaining reactions. If before is not zero, remove undoes only older reactions.
-func (u Undo) remove(ctx context.Context, before time.Time, prepare PrepareFunc) (removed int, _ error) {
 	last := sqlstore.ListEntry{UpdatedAt: before}
 	for {
-		chunk, err := u.Store.ListByUser(ctx, u.User, last, undoChunk)
+		chunk, err := e.Store.ListByUser(ctx, user, last, undoChunk)
 		if err != nil || len(chunk) == 0 {
-			return removed, err
+			return err
 		}
 		last = chunk[len(chunk)-1]
 
-		selected, err := prepare(chunk)
-		if err != nil {
-			return removed, err
-		}
+		pause()
 
-		undos := sqldb.Column(selected, func(e sqlstore.ListEntry) storage.Set {
-			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: u.Cause}
+		undos := sqldb.Column(chunk, func(r sqlstore.ListEntry) storage.Set {
+			return storage.Set{
+				Slot: r.Slot, Video: r.Video, User: r.User, Desired: storage.None, ExpectedVersion: &r.Version, Cause: storage.CauseErasure,
+			}
 		})
-		for _, reply := range u.Store.SetAll(ctx, undos...) {
-			switch _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); {
-			case changed: // the reaction has changed since the listing, and the newer reaction stays
-			case reply.Err != nil:
-				return removed, reply.Err
-			default:
-				removed++
+		for _, reply := range e.Store.SetAll(ctx, undos...) {
+			// If a reaction has changed since the listing, the newer reaction stays.
+			_, changed := errors.AsType[*storage.VersionMismatchError](reply.Err)
+			if reply.Err != nil && !changed {
+				return reply.Err
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package transfer imports and exports reactions as CSV or JSON lines. It also clears and merges users' reactions.
+// Package transfer imports and exports reactions as CSV or JSON lines.
 //
 // Each line has the fields user_id, video_id, reaction and created_at. An import is a
 // series of ordinary writes, so nodes keep serving, and counts are right at every moment.
@@ -96,13 +96,14 @@ func (f Format) check(file io.ReaderAt) error {
 	return fmt.Errorf("%w: %w", ErrFormat, cmp.Or(first, errors.New("it has only a header")))
 }
 
-// Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.
-func Export(file io.Writer, format string, nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func()) error {
+// Export writes the reactions of all pages in the format "csv" or "jsonl".
+func Export(file io.Writer, format string, nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) error {
 	w := newLineWriter(file, format, fieldNames()...)
-	return cmp.Or(w.writeReactions(nextPage, progress), w.out.Flush())
+	return cmp.Or(w.writeReactions(nextPage, func() {}), w.out.Flush())
 }
 
 // ExportAll is like Export, but writes all reactions, and then a line for each disabled or deleted video.
+// It calls progress for each reaction.
 func ExportAll(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
 	w := newLineWriter(file, format, fieldNames()...)
 	err := w.writeReactions(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }, progress)
@@ -145,8 +146,7 @@ func (w lineWriter) write(object any, values ...string) error {
 	return err
 }
 
-// exportedReaction is one JSON line of an export. created_at must stay the first key, because OpenBackup recognizes
-// a backup file by that key.
+// exportedReaction is one JSON line of an export.
 type exportedReaction struct {
 	Time     string `json:"created_at"`
 	Reaction string `json:"reaction"`

@@ -1,5 +1,5 @@
 // Package admin holds the commands that work directly on the database: verify, reconcile, repairs, import, export,
-// restore, user and sql.
+// restore, user erase and sql.
 //
 // A long command prints its totals also when it is interrupted, and then exits with [cli.StatusFailed].
 package admin

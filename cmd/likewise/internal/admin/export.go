@@ -13,12 +13,7 @@ import (
 
 // Export is the command "export".
 type Export struct {
-	Counts bool `help:"Write video_id, likes and dislikes for each video that is not deleted, instead of the reactions."`
-	exportFlags
-}
-
-// exportFlags holds the flags that "export" and "user export" share.
-type exportFlags struct {
+	Counts bool   `help:"Write video_id, likes and dislikes for each video that is not deleted, instead of the reactions."`
 	Format string `default:"csv" enum:"csv,jsonl" help:"Write csv or jsonl (JSON lines)."`
 	cli.DatabaseFlags
 }
@@ -58,7 +53,7 @@ const linesPerUpdate = 1000
 
 // export opens the database and runs write, which calls progress for each line. It prints the number of lines
 // to standard error. noun says what a line holds.
-func (c *exportFlags) export(
+func (c *Export) export(
 	ctx context.Context, std cli.Streams, noun string, write func(store *sqlstore.Store, progress func()) error,
 ) error {
 	store, err := c.Open(ctx, sqlstore.Config{ReadOnly: true})

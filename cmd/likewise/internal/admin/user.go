@@ -10,49 +10,13 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/sqlstore"
-	"likewise/storage/transfer"
 )
 
 // erasurePollInterval is the pause between two checks of whether the nodes have finished an erasure.
 const erasurePollInterval = 250 * time.Millisecond
 
-// User is the command "user".
-type User struct {
-	Clear  userClear  `cmd:"" help:"Remove a user's reactions, and save them in a file."`
-	Merge  userMerge  `cmd:"" help:"Move a user's reactions to another account."`
-	Erase  userErase  `cmd:"" help:"Undo a user's reactions, and let the user's id expire."`
-	Export userExport `cmd:"" help:"Write a user's reactions to standard output."`
-}
-
-func checkUserID(id string) error {
-	if _, valid := storage.EncodeUserID(id); !valid {
-		return errors.New("give the user's id: " + storage.UserIDRule)
-	}
-	return nil
-}
-
-type userExport struct {
-	ID string `arg:"" help:"Export the user with this id, as in the user's token."`
-	exportFlags
-}
-
-// Help implements kong.HelpProvider.
-func (*userExport) Help() string { return "Example:\n  likewise user export alice > alice.csv" }
-
-// Validate checks the user's id.
-func (c *userExport) Validate() error { return checkUserID(c.ID) }
-
-// Run exports the user's reactions.
-func (c *userExport) Run(ctx context.Context, std cli.Streams) error {
-	user, _ := storage.EncodeUserID(c.ID)
-	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
-		return transfer.Export(std.Out, c.Format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-			return store.ListByUser(ctx, user, after, pageSize)
-		}, progress)
-	})
-}
-
-type userErase struct {
+// UserErase is the command "user erase".
+type UserErase struct {
 	ID string `arg:"" optional:"" help:"Erase the user with this id, as in the user's token."`
 
 	Repeat string `placeholder:"FILE" help:"After a restore, erase again the users whose receipts are in this log. - is standard input."`
@@ -61,7 +25,7 @@ type userErase struct {
 }
 
 // Help implements kong.HelpProvider.
-func (*userErase) Help() string {
+func (*UserErase) Help() string {
 	return `Store the request, print its receipts, and wait until a running node has undone the user's reactions. Ctrl-C ends
 only the wait. Keep the receipts: --repeat needs them after a restore. The command needs the rights of the write role.
 
@@ -72,11 +36,13 @@ Example:
 }
 
 // Validate checks that the command has either an id or --repeat.
-func (c *userErase) Validate() error {
+func (c *UserErase) Validate() error {
+	_, valid := storage.EncodeUserID(c.ID)
+
 	switch {
-	case c.Repeat == "":
-		return checkUserID(c.ID)
-	case c.ID != "":
+	case c.Repeat == "" && !valid:
+		return errors.New("give the user's id: " + storage.UserIDRule)
+	case c.Repeat != "" && c.ID != "":
 		return cli.FlagErrorf("repeat", "takes the users from the log: leave out the id")
 	default:
 		return nil
@@ -84,7 +50,7 @@ func (c *userErase) Validate() error {
 }
 
 // Run stores the erasures and waits for the nodes to carry them out.
-func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
+func (c *UserErase) Run(ctx context.Context, std cli.Streams) error {
 	store, err := c.Open(ctx, sqlstore.Config{})
 	if err != nil {
 		return err
@@ -115,7 +81,7 @@ func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
 }
 
 // textStreams returns the streams for plain text. With --json, standard output holds only the JSON object.
-func (c *userErase) textStreams(std cli.Streams) cli.Streams {
+func (c *UserErase) textStreams(std cli.Streams) cli.Streams {
 	if c.JSON {
 		std.Out = std.Err
 	}
@@ -123,7 +89,7 @@ func (c *userErase) textStreams(std cli.Streams) cli.Streams {
 }
 
 // repeat requests again the erasures whose receipts are in the log.
-func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore.Store) error {
+func (c *UserErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore.Store) error {
 	log, err := openInput(c.Repeat)
 	if err != nil {
 		return cli.Usagef("--repeat: %w", err)
@@ -163,7 +129,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 }
 
 // await waits until the nodes have carried out the erasures, and prints the result.
-func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
+func (c *UserErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
 	if len(receipts) == 0 && !c.JSON {
 		return nil
 	}
@@ -191,7 +157,7 @@ func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.
 	}
 }
 
-func (c *userErase) printResult(std cli.Streams, receipts []erasure.Receipt, result erasure.Result) error {
+func (c *UserErase) printResult(std cli.Streams, receipts []erasure.Receipt, result erasure.Result) error {
 	if c.JSON {
 		texts := make([]string, len(receipts))
 		for i, receipt := range receipts {

@@ -30,7 +30,7 @@ const (
 
 // NodeFlags say which node a command calls, and with which token.
 type NodeFlags struct {
-	Addr   string `env:"LIKEWISE_ADDR" placeholder:"ADDR" help:"Call this node: host:port or https://host:port. Without it, call the running demo, or else 127.0.0.1:8080. video, changes and relay call the node's --ops-listen: they replace port 8080 with 8180, and keep any other port."`
+	Addr   string `env:"LIKEWISE_ADDR" placeholder:"ADDR" help:"Call this node: host:port or https://host:port. Without it, call the running demo, or else 127.0.0.1:8080. All commands except set, get and counts call the node's --ops-listen: they replace port 8080 with 8180, and keep any other port."`
 	Region string `placeholder:"REGION" help:"Call this region of the running demo, instead of its first."`
 	CA     string `name:"ca" env:"LIKEWISE_CA" placeholder:"FILE" help:"Trust these PEM certificates for an https:// node, instead of the machine's."`
 	Token  string `env:"LIKEWISE_TOKEN" placeholder:"JWT" help:"Send this bearer token, instead of signing one."`

@@ -15,7 +15,7 @@ import (
 
 // Console is the command "console".
 type Console struct {
-	User string `default:"operator" placeholder:"USER" help:"Act as this administrator, unless --token is given. The node's audit log records the name."`
+	Admin string `default:"operator" placeholder:"NAME" help:"Act as this administrator, unless --token is given. The node's audit log records the name."`
 	cli.NodeFlags
 }
 
@@ -30,7 +30,7 @@ Example:
 
 // Run prints the console's link, unless the node refuses the link's token.
 func (c *Console) Run(ctx context.Context, std cli.Streams) error {
-	node, err := c.Connect(cli.OpsPort, c.User, auth.ScopeAdmin, auth.ScopeChanges)
+	node, err := c.Connect(cli.OpsPort, c.Admin, auth.ScopeAdmin, auth.ScopeChanges)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,4 @@
-// Package client holds the commands that use a node's API: set, get, counts, video and changes. It also holds the
-// command token, which signs tokens for that API.
+// Package client holds the commands that use a node's API. It also holds the command token, which signs tokens for that API.
 package client
 
 import (

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"likewise/cmd/likewise/internal/cli"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions/auth"
 )
 
 // Top is the command "top".
@@ -17,8 +15,7 @@ type Top struct {
 	Limit    int32  `default:"10" placeholder:"N" help:"List at most this many videos, up to 100."`
 	Disliked bool   `help:"List the most disliked videos instead."`
 	Fresh    bool   `help:"Bypass the node's cache, which can be a minute old on a large site."`
-	JSON     bool   `name:"json" help:"Print both lists as JSON."`
-	cli.NodeFlags
+	adminFlags
 }
 
 // Help implements kong.HelpProvider.
@@ -31,7 +28,7 @@ Example:
 
 // Run prints the list.
 func (c *Top) Run(ctx context.Context, std cli.Streams) error {
-	node, err := c.Connect(cli.OpsPort, "operator", auth.ScopeAdmin)
+	node, err := c.dial()
 	if err != nil {
 		return err
 	}
@@ -59,6 +56,6 @@ func (c *Top) Run(ctx context.Context, std cli.Streams) error {
 		fmt.Fprintf(std.Out, row, video.GetLikes(), video.GetDislikes(), cli.FormatID(video.GetVideoId()))
 	}
 
-	_, err = fmt.Fprintln(std.Out, "as of", reply.GetAsOf().AsTime().Format(time.RFC3339))
+	_, err = fmt.Fprintln(std.Out, "as of", formatTime(reply.GetAsOf()))
 	return err
 }

@@ -1,16 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"likewise/cmd/likewise/internal/cli"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/auth"
 )
 
 // Video is the command "video". Its flags apply to every subcommand.
@@ -20,10 +18,9 @@ type Video struct {
 	Disable videoDisable `cmd:"" help:"Make a video refuse reactions, and keep showing its counts."`
 	Delete  videoDelete  `cmd:"" help:"Make a video refuse reactions, and hide its counts."`
 	Enable  videoEnable  `cmd:"" help:"Make a disabled or deleted video accept reactions again."`
+	Merge   videoMerge   `cmd:"" help:"Move a video's reactions to another id."`
 
-	User string `default:"operator" placeholder:"USER" help:"Act as this administrator, unless --token is given. The node's audit log records the name."`
-	JSON bool   `name:"json" help:"Print JSON."`
-	cli.NodeFlags
+	adminFlags
 }
 
 // Help implements kong.HelpProvider.
@@ -44,6 +41,7 @@ type (
 	videoDisable videoID
 	videoDelete  videoID
 	videoEnable  videoID
+	videoMerge   mergeArgs
 )
 
 func (*videoShow) Help() string { return "Example:\n  likewise video show cat" }
@@ -112,8 +110,26 @@ func (c *videoEnable) Run(ctx context.Context, std cli.Streams, parent *Video) e
 	return parent.setState(ctx, std.Out, c.ID, likewisev1.VideoState_ACTIVE)
 }
 
+func (*videoMerge) Help() string {
+	return `If a user has reacted to both videos, the reaction to the new video stays. Imported totals add up. A merge cannot be undone.
+
+Example:
+  likewise video merge /blog/cat /posts/cat`
+}
+
+func (c *videoMerge) Run(ctx context.Context, std cli.Streams, parent *Video) error {
+	req := &likewisev1.MergeVideosRequest{OldVideoId: c.Old, NewVideoId: c.New}
+
+	total, err := runSteps(ctx, std, parent.adminFlags, adminClient.MergeVideos, req, func(total *likewisev1.MergeVideosResponse) {
+		fmt.Fprintf(std.Out, "%d added to the new video, %d removed from the old video, %d left\n",
+			total.GetAdded(), total.GetRemoved(), total.GetLeft())
+	})
+	return cmp.Or(err, checkLeft(total.GetLeft(),
+		"a user has taken back a reaction to the new video, or is still reacting to the old video; disable the old video, and repeat"))
+}
+
 func (c *Video) setState(ctx context.Context, out io.Writer, video string, state likewisev1.VideoState) error {
-	node, err := c.Connect(cli.OpsPort, c.User, auth.ScopeAdmin)
+	node, err := c.dial()
 	if err != nil {
 		return err
 	}
@@ -132,7 +148,7 @@ func (c *Video) setState(ctx context.Context, out io.Writer, video string, state
 
 // readStates returns the state of one video. If video is empty, it returns every video whose state has ever changed.
 func (c *Video) readStates(ctx context.Context, video string) (videos []*likewisev1.ListedVideo, _ error) {
-	node, err := c.Connect(cli.OpsPort, c.User, auth.ScopeAdmin)
+	node, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +173,7 @@ func printStates(out io.Writer, videos []*likewisev1.ListedVideo) error {
 	for _, video := range videos {
 		text := video.GetState().String()
 		if changed := video.GetUpdatedAt(); changed != nil {
-			text += " since " + changed.AsTime().Format(time.RFC3339)
+			text += " since " + formatTime(changed)
 		}
 
 		if err := printLine(out, video.GetVideoId(), text); err != nil {
@@ -166,8 +182,4 @@ func printStates(out io.Writer, videos []*likewisev1.ListedVideo) error {
 	}
 
 	return nil
-}
-
-func adminService(node *cli.Node) likewisev1connect.AdminServiceClient {
-	return likewisev1connect.NewAdminServiceClient(node, node.URL)
 }
