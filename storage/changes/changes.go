@@ -57,6 +57,7 @@ type Request struct {
 type Change struct {
 	// ID identifies the change. It consists of the slot, the log offset and a prefix of the transaction's random id.
 	// The random part keeps IDs unique when offsets are reused after a database restore.
+	// The console's chart reads the slot and the offset from the ID.
 	ID                 string
 	Video              storage.VideoID
 	User               storage.UserID

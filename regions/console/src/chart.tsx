@@ -37,7 +37,10 @@ export function Chart({ feed, period }: { feed: Feed; period: Period }) {
       </dl>
       <div class="chart" role="img" aria-label={`The last ${period.toLowerCase()} had up to ${count(peak, 'change')} per ${unit}.`}>
         <div class="bars">
-          {unloaded > 0 && <span class="unloaded" style={{ width: `${100 * unloaded}%` }}>{unloaded > 0.3 && 'Older changes are not loaded'}</span>}
+          {peak === 0 && <span>No changes in the last {period.toLowerCase()}</span>}
+          {unloaded > 0 && (
+            <span class="unloaded" style={{ width: `${100 * unloaded}%` }}>{unloaded > 0.3 && 'Older changes are not loaded'}</span>
+          )}
           {bars.map((bar) => (
             <div key={bar.start} title={`${times.format(bar.start)}: ${count(total(bar), 'change')}`}>
               {reactions.filter((reaction) => bar[reaction] > 0).map((reaction) => (

@@ -8,8 +8,10 @@ import type { Activity, Network } from './messages';
 import { Await, Card, Choice, Empty, Heading, Id, Meter, submit, verbatim } from './parts';
 
 const periods = { Hour: hour, Day: day, Week: 7 * day, Month: 30 * day };
-const shownNetworks = 8;
+const networksPerClick = 5;
 const shownBursts = 3;
+// A full meter stands for at least this many reactions, so that a few real likes do not look like an attack.
+const smallestScale = 100;
 
 type Adjust = (userPrefix: string, burst: Activity) => void;
 
@@ -59,12 +61,15 @@ async function mostActiveNetworks(period: number, signal: AbortSignal): Promise<
   }
 
   networks.sort((a, b) => int(b.total.reactions) - int(a.total.reactions));
-  return networks.slice(0, shownNetworks);
+  return networks;
 }
 
 function Networks({ adjust }: { adjust: Adjust }) {
   const [period, setPeriod] = useState<keyof typeof periods>('Day');
+  const [shown, setShown] = useState(networksPerClick);
   const loaded = useLoad((signal) => mostActiveNetworks(periods[period], signal), { key: period });
+
+  const most = Math.max(smallestScale, int(loaded.data?.[0]?.total.reactions));
 
   return (
     <Card
@@ -85,10 +90,16 @@ function Networks({ adjust }: { adjust: Adjust }) {
                 <th><span class="hidden">Actions</span></th>
               </tr>
             </thead>
-            {networks.map((network) => <Bursts network={network} most={int(networks[0].total.reactions)} adjust={adjust} />)}
+            {networks.slice(0, shown).map((network) => <Bursts network={network} most={most} adjust={adjust} />)}
           </table>
         )}
       </Await>
+      {loaded.data && loaded.data.length > shown && (
+        <footer>
+          The {shown} most active networks
+          <button class="btn small" onClick={() => setShown(shown + networksPerClick)}>Show more</button>
+        </footer>
+      )}
     </Card>
   );
 }
