@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
-import { after, it } from 'node:test';
+import { after, afterEach, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
@@ -89,38 +89,38 @@ export async function usersOf(videoId) {
   return reactions.map(({ userId }) => userId).sort();
 }
 
-export const browser = await chromium.launch({ executablePath, chromiumSandbox: process.getuid() !== 0, args: ['--disable-gpu'] });
+const browser = await chromium.launch({ executablePath, chromiumSandbox: process.getuid() !== 0, args: ['--disable-gpu'] });
 after(() => Promise.all([browser.close(), stopNode()]));
 
-// page is the tab of the running scenario.
-export let page;
+// All scenarios use one tab, because a new tab costs more time than a short scenario.
+export const page = await browser.newPage({ locale: 'en-US', timezoneId: 'Asia/Kolkata', reducedMotion: 'reduce' });
+page.setDefaultTimeout(timeout);
 
-// scenario runs a test in a new browser profile. The test also fails after an uncaught error, a violation of the
-// Content-Security-Policy, a request to another origin, a token in a request's URL, or data that outlives the tab.
+let faults = [];
+page.on('pageerror', (error) => faults.push(error));
+page.on('console', (message) => {
+  const isFailedCall = /\/(likewise\.v1\.|debug\/status)/.test(message.location().url);
+  if (!isFailedCall) faults.push(message.text());
+});
+page.on('request', (request) => {
+  if (!request.url().startsWith(`${origin}/`) || request.url().includes('eyJ')) faults.push(request.url());
+});
+
+afterEach(async () => {
+  await page.evaluate(() => location.host && sessionStorage.clear());
+  await page.goto('about:blank');
+  faults = [];
+});
+
+// scenario declares a test. The test also fails after an uncaught error, a violation of the Content-Security-Policy,
+// a request to another origin, a token in a request's URL, or data that outlives the tab.
 export function scenario(name, run) {
   it(name, async () => {
-    const context = await browser.newContext({ locale: 'en-US', timezoneId: 'Asia/Kolkata', reducedMotion: 'reduce' });
-    context.setDefaultTimeout(timeout);
+    await run();
 
-    const faults = [];
-    context.on('weberror', (error) => faults.push(error.error()));
-    context.on('console', (message) => {
-      const isFailedCall = /\/(likewise\.v1\.|debug\/status)/.test(message.location().url);
-      if (!isFailedCall) faults.push(message.text());
-    });
-    context.on('request', (request) => {
-      if (!request.url().startsWith(`${origin}/`) || request.url().includes('eyJ')) faults.push(request.url());
-    });
-
-    try {
-      page = await context.newPage();
-      await run();
-
-      assert.deepEqual(faults, []);
-      assert.deepEqual(await context.storageState(), { cookies: [], origins: [] });
-    } finally {
-      await context.close();
-    }
+    assert.deepEqual(faults, []);
+    assert.deepEqual(await page.context().cookies(), []);
+    assert.equal(await page.evaluate(() => localStorage.length), 0);
   });
 }
 

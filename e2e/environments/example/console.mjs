@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import {
-  audit, browser, likewise, link, mint, origin, page, react, scenario, secret, sql, startNode, stopNode, until, usersOf,
+  audit, likewise, link, mint, origin, page, react, scenario, secret, sql, startNode, stopNode, until, usersOf,
 } from './console-harness.mjs';
 
 const scopes = 'likewise:admin likewise:changes';
@@ -72,7 +72,8 @@ scenario('The link signs in for an hour, and its token leaves the address', asyn
   assert.equal(Math.round((exp - iat) / 60), 60);
 
   await page.goto(origin + link.pathname + link.hash);
-  assert.deepEqual(await page.evaluate(() => navigation.entries().map(({ url }) => url)), [`${origin}/console/#/`]);
+  assert.equal(page.url(), `${origin}/console/#/`);
+  assert.doesNotMatch(await page.evaluate(() => navigation.entries().map(({ url }) => url).join()), /eyJ/);
   await page.reload();
   await byRole('link', 'System').click();
   await shows(heading(), 'System');
@@ -103,9 +104,8 @@ scenario('A pasted token needs the scopes, and signing out forgets it', async ()
 });
 
 it('The browser refuses injected markup, inline script, other origins and framing', async () => {
-  const tab = await browser.newPage();
-  await tab.goto(origin);
-  await tab.evaluate((otherOrigin) => {
+  await page.goto(origin);
+  await page.evaluate((otherOrigin) => {
     window.refused = [];
     addEventListener('securitypolicyviolation', (event) => refused.push(event.effectiveDirective));
 
@@ -117,13 +117,12 @@ it('The browser refuses injected markup, inline script, other origins and framin
     fetch(otherOrigin);
     setTimeout(() => (document.body.innerHTML = '<b>'));
   }, link.origin);
-  await until(() => tab.evaluate(() => refused.sort()), ['connect-src', 'img-src', 'require-trusted-types-for', 'script-src-elem']);
+  await until(() => page.evaluate(() => refused.sort()), ['connect-src', 'img-src', 'require-trusted-types-for', 'script-src-elem']);
 
-  await tab.goto(`${origin}/healthz`);
-  const refusal = tab.waitForEvent('console', (message) => message.text().includes('frame-ancestors'));
-  await tab.evaluate(() => (document.body.innerHTML = '<iframe src="/console/"></iframe>'));
+  await page.goto(`${origin}/healthz`);
+  const refusal = page.waitForEvent('console', (message) => message.text().includes('frame-ancestors'));
+  await page.evaluate(() => (document.body.innerHTML = '<iframe src="/console/"></iframe>'));
   await refusal;
-  await tab.close();
 });
 
 scenario('The overview ranks videos, and shows earlier and new changes', async () => {
