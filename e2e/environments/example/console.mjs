@@ -10,7 +10,7 @@ const scopes = 'likewise:admin likewise:changes';
 const markup = `"><img src=//example.invalid onerror=alert(1)>`;
 const longest = 'W'.repeat(255);
 const hostileIds = [
-  markup, longest, 'שלום\u202Egpj.exe', 'javascript:alert(1)', '//example.invalid/a/../b/', '..', '%2F%zz+ ?id=x&#token=x', '__proto__',
+  markup, longest, 'שלום\u202Ea\u2800', 'javascript:alert(1)', '//example.invalid/a/../b/', '..', '%2F%zz+ ?id=x&#token=x', '__proto__',
 ];
 
 const byRole = (role, name, parent = page) => parent.getByRole(role, { name, exact: true });
@@ -163,7 +163,7 @@ scenario('Hostile ids stay text, and reach the node unchanged', async () => {
   assert.deepEqual(new Set(targets), new Set([`${origin}/console/`]));
 
   for (const id of hostileIds) {
-    const shown = id.replace('\u202E', 'U+202E');
+    const shown = id.replace('\u202E', 'U+202E').replace('\u2800', 'U+2800');
 
     await enter('Video or user id', id);
     await shows(card('User'), /1 reaction/);

@@ -43,7 +43,7 @@ export function Confirm({ title, verb, ready, harmless, run, children }: Props) 
 
   function fail(error: unknown) {
     let text = sentence(error);
-    if (hasCode(error, 'unavailable', 'deadline_exceeded')) {
+    if (hasCode(error, 'unavailable', 'deadline_exceeded', 'resource_exhausted', 'unauthenticated')) {
       text += ' The action may be partly done. It is safe to repeat.';
     }
 

@@ -21,7 +21,7 @@ export function Icon({ name }: { name: keyof typeof icons }) {
 }
 
 // These characters are invisible, or reorder their neighbours. A plain space is invisible only at either end of an id.
-const invisible = /([\p{Cc}\p{Cf}\p{Default_Ignorable_Code_Point}]|[^\S ]|^ | $)/u;
+const invisible = /([\p{Cc}\p{Cf}\p{Default_Ignorable_Code_Point}\u2800]|[^\S ]|^ | $)/u;
 
 /** Id shows an id that a stranger may have chosen. It replaces each invisible character with the character's code. */
 export function Id({ id }: { id: string }) {
