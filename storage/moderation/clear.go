@@ -26,7 +26,7 @@ var ErrNoClear = errors.New("the clear is unknown or has expired")
 // Clears removes reactions in a way that can be undone.
 //
 // The write transaction of each removal also stores a record: the reaction, its time, and the version of its tombstone.
-// So a record exists exactly if the clear has removed the reaction, wherever a node is killed. The undo is a write that
+// So a crash cannot leave a removal without a record, or a record without a removal. The undo is a write that
 // expects the tombstone's version, and versions never repeat.
 type Clears struct {
 	// Store must be running.

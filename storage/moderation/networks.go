@@ -29,7 +29,7 @@ type Network struct {
 	Bursts []Activity
 }
 
-// Activity counts the reactions from Start up to, and without, End.
+// Activity counts the reactions from Start (inclusive) to End (exclusive).
 // Both times are whole seconds, so that a person or a browser can repeat them exactly.
 type Activity struct {
 	Reactions, Visitors int64
@@ -42,8 +42,8 @@ type visitorReaction struct {
 }
 
 // Networks does one step of a walk over the visitors' current reactions. It returns the step's most active networks
-// in the period from start to end. A zero end means no limit. from is empty, or the previous step's result next.
-// next is empty after the last step.
+// in the period from start to end. A zero end means no limit. from is empty for the first step.
+// Pass next as from to the following step. next is empty after the last step.
 //
 // Each network belongs to one step. If a network alone exceeds a step, only some of its visitors are counted.
 func (r *Ranker) Networks(ctx context.Context, start, end time.Time, from string) (networks []Network, next string, err error) {

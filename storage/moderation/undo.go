@@ -14,7 +14,7 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// List returns up to limit unexpired clears that started at latest or earlier, newest first. It counts only the records
+// List returns up to limit unexpired clears that did not start after the time latest, newest first. It counts only the records
 // of the given users.
 func (c Clears) List(ctx context.Context, users Users, latest time.Time, limit int) ([]Clear, error) {
 	clears, err := c.readClears(ctx, latest, limit)

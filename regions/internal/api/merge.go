@@ -80,8 +80,5 @@ func mergeStep[ID any](
 	if step.Next.Counting {
 		next = countingPrefix
 	}
-	if step.Next.After.User != "" {
-		next += encodePosition(step.Next.After)
-	}
-	return step, next, err
+	return step, next + continuationToken("", step.Next.After), err
 }

@@ -79,7 +79,7 @@ func (c *Restore) Run(ctx context.Context, std cli.Streams) error {
 		fmt.Fprintln(std.Err, "a newer release had migrated this database: drop the tables that it added before you upgrade again")
 	}
 	fmt.Fprintln(std.Out, `restored; now run "likewise migrate", `+
-		`each "likewise user merge" since the backup, "likewise user erase --repeat FILE" and "likewise verify --all"`)
+		`each user merge, video merge and clear since the backup, "likewise user erase --repeat FILE" and "likewise verify --all"`)
 	return nil
 }
 

@@ -1,4 +1,4 @@
--- The cutoffs of some users' erasures. Sent only if the batch restores old reactions.
+-- The cutoffs of some users' erasures. Sent only if the batch has writes of an undo or a merge.
 -- Index: erasures_pkey.
 -- Most rows read: len($1).
 -- Regions accessed: the local replica.
