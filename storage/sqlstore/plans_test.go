@@ -40,7 +40,7 @@ func ofMigrations() []string {
 func readRanges() []string {
 	return []string{
 		"lists_all", "lists_by_video", "erasure_scan_changes", "erasure_scan_idempotency", "transfer_list_counts",
-		"retention_scan_shards", "retention_next_expiry",
+		"retention_scan_shards", "retention_next_expiry", "moderation_list_visitors",
 	}
 }
 
@@ -172,6 +172,8 @@ func analyzedURL(t *testing.T) string {
 		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, 10) AS i`,
 		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, 10) AS i`,
 		`INSERT INTO erasures SELECT 'hash-' || i, '', now(), now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO likewise_clears SELECT to_timestamp(i), '' FROM generate_series(1, 10) AS i`,
+		`INSERT INTO likewise_cleared_reactions SELECT now(), user_id, video_id, slot, 1, 2, now() FROM reactions`,
 	} {
 		_, err := conn.Exec(t.Context(), statement)
 		require.NoError(t, err, statement)
