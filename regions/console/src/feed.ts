@@ -9,6 +9,8 @@ const slots = 256;
 const historyPerSlot = 19;
 const pageSize = 2 * slots;
 const shownChanges = 10;
+// A busy site's database has other work, so the feed reads one page in this time.
+const busyPause = 5 * second;
 // After a longer pause, the feed cannot tell when the skipped changes happened, so it starts again.
 const longestPause = 30 * second;
 
@@ -38,6 +40,8 @@ export class Feed {
   private cursor = '';
   private asOf = 0;
   private polledAt = 0;
+  /** arrived is the number of changes that the last poll found, including the skipped changes. */
+  private arrived = 0;
   private positions = new Map<number, { offset: number; time: number; first: number; read: number }>();
   private barsByStart: Record<Period, Map<number, Bar>> = { Minute: new Map(), Hour: new Map(), Day: new Map(), Week: new Map() };
 
@@ -45,6 +49,7 @@ export class Feed {
   static async start(): Promise<Feed> {
     const feed = new Feed();
     await feed.read({ start: 'LATEST', pageSize: historyPerSlot * slots });
+    feed.arrived = 0; // the history does not show whether the site is busy now
 
     const positions = [...feed.positions.values()];
     const truncated = positions.filter(({ read }) => read === historyPerSlot);
@@ -60,13 +65,20 @@ export class Feed {
 
   /** poll reads the new changes. It returns a new feed if this feed cannot continue. */
   async poll(): Promise<Feed> {
-    if (Date.now() - this.polledAt > longestPause) {
+    const pause = Date.now() - this.polledAt;
+    if (pause > longestPause) {
       return Feed.start();
     }
 
+    const busy = this.arrived > pageSize;
+    if (busy && pause < busyPause) {
+      return this;
+    }
+    this.arrived = 0;
+
     try {
-      const more = await this.read({ cursor: this.cursor, pageSize });
-      if (more) {
+      const skip = busy || await this.read({ cursor: this.cursor, pageSize });
+      if (skip) {
         await this.read({ start: 'LATEST', pageSize });
       }
     } catch (error) {
@@ -124,6 +136,7 @@ export class Feed {
     for (let index = 0; index < changes; index++) {
       this.count(change.reaction, Math.round(time - index * interval));
     }
+    this.arrived += changes;
     this.sampled ||= changes > 1;
   }
 
