@@ -229,7 +229,7 @@ func TestHTTP2FramesOfLargeRepliesAreSmall(t *testing.T) {
 	const dataFrame, endStream = 0, 1
 	n := startNode(t, "n1")
 	batch := "/v1/reaction-counts:batchGet?videoIds=" + strings.Join(videoIDs(rpc.MaxBatch, 128, ""), "&videoIds=")
-	for _, target := range []string{"/likewise.js", batch} {
+	for _, target := range []string{"/likewise.mjs", batch} {
 		conn := dial(t, n.PublicAddr())
 		_, err := conn.Write(watchRequest{method: http.MethodGet, target: target}.http2())
 		require.NoError(t, err)

@@ -1,10 +1,10 @@
-// Package web serves likewise.js, the browser client. "make generate" bundles the script from deploy/web.
+// Package web serves the browser client. "make generate" bundles the client from deploy/web.
 package web
 
 import (
 	"compress/gzip"
 	"crypto/sha256"
-	_ "embed" // for likewise.js
+	_ "embed" // for the scripts
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,19 +14,27 @@ import (
 )
 
 //go:embed likewise.js
-var script string
+var module string
 
-var compressedScript = sync.OnceValue(func() string { //nolint:gochecknoglobals // computed once
-	var compressed strings.Builder
-	zipper := gzip.NewWriter(&compressed)
-	_, _ = zipper.Write([]byte(script)) // a Builder cannot fail
-	_ = zipper.Close()
-	return compressed.String()
-})
+//go:embed loader.js
+var loader string
 
-// Script serves likewise.js to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
-func Script() http.Handler {
+// Module serves /likewise.mjs, the ES module that defines the button and exports the client.
+func Module() http.Handler { return serve(module) }
+
+// Loader serves /likewise.js, which imports the module. A page can run the loader as a classic script or as a module.
+func Loader() http.Handler { return serve(loader) }
+
+// serve serves a script to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
+func serve(script string) http.Handler {
 	etag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256([]byte(script)))
+	compressed := sync.OnceValue(func() string {
+		var buffer strings.Builder
+		zipper := gzip.NewWriter(&buffer)
+		_, _ = zipper.Write([]byte(script)) // a Builder cannot fail
+		_ = zipper.Close()
+		return buffer.String()
+	})
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
@@ -40,7 +48,7 @@ func Script() http.Handler {
 		body := script
 		if slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip") {
 			header.Set("Content-Encoding", "gzip")
-			body = compressedScript()
+			body = compressed()
 		}
 
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(body))

@@ -5,6 +5,7 @@ import type { Client } from './client';
 import { formatCount, languageOf, optional, pageId, watchPage } from './page';
 import { clientFor, hasFlag, refresh, settings } from './settings';
 import { addStyles, createGroup, kinds, setAttributes, setText } from './template';
+import { watchViewport } from './viewport';
 
 const labels = {
   'label': 'Reactions',
@@ -17,7 +18,6 @@ const sources = ['video-id', 'page', 'api-url', 'token-url', 'token', 'visitors'
 const looks = ['reaction', 'state', 'likes', 'dislikes', 'bare', 'disabled', 'readonly', 'like-only', 'lang'];
 const customStates = ['ready', 'pending', 'error', 'disabled', ...kinds];
 const compactFrom = 100_000n;
-const viewportMargin = '200px'; // counts usually arrive before the reader scrolls this far
 
 /** The update function of each button that is in a document. */
 const connected = new Map<Element, (nearViewport?: boolean) => void>();
@@ -34,9 +34,7 @@ export function configure(changes: types.Settings) {
 }
 
 export function defineButton() {
-  viewport = optional(() => new IntersectionObserver((entries) => {
-    for (const entry of entries) connected.get(entry.target)?.(entry.isIntersecting);
-  }, { rootMargin: viewportMargin }));
+  viewport = optional(() => watchViewport((button, near) => connected.get(button)?.(near)));
   watchPage(updateAll);
   customElements.define('like-button', LikeButton);
 }
@@ -49,7 +47,7 @@ export class LikeButton extends Base implements types.LikeButton {
   static observedAttributes = [...sources, ...looks, ...Object.keys(labels)];
 
   client: Client | undefined;
-  #root = this.attachShadow({ mode: 'open' });
+  #root = this.attachShadow({ mode: 'open', delegatesFocus: true });
   #states = optional(() => this.attachInternals().states);
   #id: string | null = null;
   #video?: types.Video;
@@ -62,7 +60,11 @@ export class LikeButton extends Base implements types.LikeButton {
   constructor() {
     super();
     addStyles(this.#root);
+    this.#root.addEventListener('slotchange', () => this.#render());
     this.#root.addEventListener('click', (event) => {
+      // A surrounding link, label or summary must not act on the click. The click still bubbles.
+      if (!hasFlag(this, 'readonly')) event.preventDefault();
+
       const button = event.composedPath().find((target) => target instanceof HTMLButtonElement && this.#root.contains(target));
       if (button) void this.#click((button as Element).id as types.Reaction | 'retry');
     });
@@ -153,7 +155,16 @@ export class LikeButton extends Base implements types.LikeButton {
     const likeOnly = hasFlag(this, 'like-only') || (view?.canDislike === false && view.reaction !== 'dislike');
     const classes = [readonly && 'readonly', likeOnly && 'like-only', hasFlag(this, 'bare') && 'bare'].filter(Boolean);
     this.#build(readonly ? 'span' : 'button');
-    setAttributes(this.#part('group'), { 'aria-label': this.#label('label'), 'data-state': state, 'class': classes.join(' ') });
+
+    // A single side is no group. Otherwise a row of emoji would be many groups with one name.
+    const isGroup = !likeOnly || this.hasAttribute('label');
+    setAttributes(this.#part('group'), {
+      'role': isGroup ? 'group' : null,
+      'aria-label': isGroup ? this.#label('label') : null,
+      'data-state': state,
+      'class': classes.join(' '),
+    });
+
     for (const kind of kinds) {
       this.#renderCount(kind);
       const pressed = this.#reaction === kind;
@@ -174,13 +185,30 @@ export class LikeButton extends Base implements types.LikeButton {
   }
 
   #renderCount(kind: 'like' | 'dislike') {
-    const format = (count: bigint, notation: 'standard' | 'compact') => formatCount(count, languageOf(this), notation);
+    const side = this.#part(kind);
+    const name = this.#sideName(kind);
     const count = this.#count(`${kind}s`);
-    const name = this.#label(`${kind}-label`) + (count === undefined ? '' : `: ${format(count, 'standard')}`);
-    // If only the likes are known, the site hides the number of dislikes.
-    const placeholder = this.#count('likes') === undefined ? '–' : '';
-    setText(this.#part(kind).lastChild!, count === undefined ? placeholder : format(count, count < compactFrom ? 'standard' : 'compact'));
-    setAttributes(this.#part(kind), { 'title': name, 'aria-label': name });
+    setAttributes(side.lastElementChild!, { part: count === 0n ? 'count zero' : 'count' });
+
+    if (count === undefined) {
+      // If only the likes are known, the site hides the number of dislikes.
+      setText(side.lastChild!, this.#count('likes') === undefined ? '–' : '');
+      setAttributes(side, { 'title': name, 'aria-label': name });
+      return;
+    }
+
+    const exact = formatCount(count, languageOf(this), 'standard');
+    const visible = count < compactFrom ? exact : formatCount(count, languageOf(this), 'compact');
+    setText(side.lastChild!, visible);
+    // Voice control needs the visible text in the name. A screen reader gets the title as the description.
+    setAttributes(side, { 'title': `${name}: ${exact}`, 'aria-label': `${name}: ${visible}` });
+  }
+
+  /** Returns the side's own label, or else the common label and the icon's text, such as "Like 🎉". */
+  #sideName(kind: 'like' | 'dislike') {
+    const label = this.#label(`${kind}-label`);
+    const icon = this.querySelector(`[slot=${kind}-icon]:not(svg, [aria-hidden=true])`)?.textContent?.trim();
+    return icon && !this.hasAttribute(`${kind}-label`) ? `${label} ${icon}` : label;
   }
 
   /** Returns the live count, or the attribute's count until live counts arrive. */

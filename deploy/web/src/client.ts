@@ -91,7 +91,7 @@ export class Client implements types.Client {
       this.#syncTimer = undefined;
       if (globalThis.document?.hidden) return;
       const watched = this.#watched;
-      this.#live.watch(watched.map((video) => video.id));
+      this.#live.watchWhenSettled(watched.map((video) => video.id));
       for (const ids of batches(watched.filter((video) => video.needsRead).map((video) => video.id))) void this.#read(ids);
     });
   }

@@ -6,6 +6,7 @@ import { backoff, randomId, sleep } from './http';
 const pollInterval = 5000;
 const stableAfter = 10_000; // a shorter stream counts as a failure, because every stream starts with an event
 const restartDelay = 100; // collects the ids of several tabs for one new stream
+const settleDelay = 600; // longer than the pause between two turns of a mouse wheel
 
 export type Message =
   | { type: 'new-leader' }
@@ -19,6 +20,8 @@ export class Live {
   #channel?: BroadcastChannel;
   #locks?: LockManager;
   #ids: string[] = [];
+  #nextIds: string[] = [];
+  #settleTimer?: ReturnType<typeof setTimeout>;
   #candidacy?: AbortController;
   #leader?: Leader;
 
@@ -34,8 +37,21 @@ export class Live {
     }
   }
 
+  /** Like watch, but keeps a running stream until the ids stop changing. A scroll then opens only one new stream. */
+  watchWhenSettled(ids: string[]) {
+    if (!this.#ids.length) return this.watch(ids);
+    if (JSON.stringify(ids) === JSON.stringify(this.#nextIds)) return;
+
+    clearTimeout(this.#settleTimer);
+    this.#nextIds = ids;
+    this.#settleTimer = setTimeout(() => this.watch(ids), settleDelay);
+  }
+
   /** Replaces the ids that this tab watches. A tab without ids does not lead. */
   watch(ids: string[]) {
+    clearTimeout(this.#settleTimer);
+    this.#nextIds = ids;
+
     if (JSON.stringify(ids) === JSON.stringify(this.#ids)) return;
     this.#ids = ids;
     if (!ids.length) {

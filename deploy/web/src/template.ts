@@ -4,10 +4,11 @@ export const kinds = ['like', 'dislike'] as const;
 const thumb = 'M8.6 20V10.6l3.5-6.9c1.7 0 2.7 1.2 2.7 2.7 0 .9-.3 2-.7 3.1h4.5c1.5 0 2.4 1.2 2 2.6l-1.5 5.9c-.3 1.2-1.2 2-2.4 2zM3.4 10.8h2.1V20H3.4z';
 let sheet: CSSStyleSheet | undefined;
 
-/** Writes only the attributes that differ. */
-export function setAttributes(element: Element, attributes: Record<string, string | boolean>) {
+/** Writes only the attributes that differ. The value null removes an attribute. */
+export function setAttributes(element: Element, attributes: Record<string, string | boolean | null>) {
   for (const [name, value] of Object.entries(attributes)) {
-    if (element.getAttribute(name) !== String(value)) element.setAttribute(name, String(value));
+    if (value === null) element.removeAttribute(name);
+    else if (element.getAttribute(name) !== String(value)) element.setAttribute(name, String(value));
   }
 }
 
@@ -16,7 +17,7 @@ export function setText(node: Node, text: string) {
   if (node.textContent !== text) node.textContent = text;
 }
 
-function create(tag: string, attributes: Record<string, string>, ...children: Element[]): Element {
+function create(tag: string, attributes: Record<string, string>, ...children: (Element | string)[]): Element {
   const element = ['svg', 'path'].includes(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
   setAttributes(element, attributes);
   element.append(...children);
@@ -28,8 +29,9 @@ export function createGroup(tag: 'button' | 'span'): Element {
   const sides = kinds.map((kind) => create(tag, { id: kind, part: kind, ...(tag === 'button' && { type: 'button' }) },
     create('slot', { 'name': `${kind}-icon`, 'aria-hidden': 'true' },
       create('svg', { part: 'icon', viewBox: '0 0 24 24', width: '22' }, create('path', { d: thumb }))),
+    ' ', // accessibility checkers would read the icon's text and the count as one word
     create('b', { part: 'count' })));
-  return create('span', { id: 'group', part: 'group', role: 'group' }, ...sides,
+  return create('span', { id: 'group', part: 'group' }, ...sides,
     create('button', { id: 'retry', part: 'retry', type: 'button' }),
     create('span', { id: 'status', role: 'status' }));
 }

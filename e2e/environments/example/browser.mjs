@@ -155,7 +155,7 @@ describe('like-button', { concurrency: 3 }, () => {
     await page.getByTitle('Like: 9.007.199.254.740.993').click();
     await page.locator('[part=group][data-state=ready]').waitFor();
     const like = page.getByTitle('Like: 9.007.199.254.740.994');
-    assert.match(await like.textContent(), /^9\.?007,2\sBio/);
+    assert.match(await like.locator('b').textContent(), /^9\.?007,2\sBio/);
     assert.ok((await like.boundingBox()).x > (await page.getByTitle('Dislike').boundingBox()).x);
   }, { locale: 'de-DE' });
 

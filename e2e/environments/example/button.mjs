@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { after, describe } from 'node:test';
 import { browser, click, hiddenNode, listed, mint, node, offNode, scenario, shows, until } from './harness.mjs';
 
-const script = await (await fetch(`${node}/likewise.js`)).text();
+const script = await (await fetch(`${node}/likewise.mjs`)).text();
 const placeholderRule = `
 like-button:not(:defined) { display: inline-block; width: 12em; height: 2.75em; vertical-align: middle; visibility: hidden }
 like-button[like-only]:not(:defined) { width: 5.5em }`;
@@ -20,7 +20,7 @@ async function openPage(visit, body, path = '/') {
 }
 
 // Loads the script, and stores its exports in window.likewise.
-const load = (page, origin) => page.evaluate(async (url) => void (window.likewise = await import(url)), `${origin}/likewise.js`);
+const load = (page, origin) => page.evaluate(async (url) => void (window.likewise = await import(url)), `${origin}/likewise.mjs`);
 
 async function open(visit, body, path) {
   const page = await openPage(visit, body, path);
@@ -36,7 +36,7 @@ async function startForeignServer() {
   const requests = [];
   const server = createServer(({ method, url, headers }, response) => {
     if (method !== 'OPTIONS') requests.push({ url, token: headers.authorization });
-    const body = { '/likewise.js': script, '/token': mint('mallory') }[url] ?? '{"outcomes":[]}';
+    const body = { '/likewise.mjs': script, '/token': mint('mallory') }[url] ?? '{"outcomes":[]}';
     response.writeHead(200, { 'Access-Control-Allow-Origin': '*', 'Access-Control-Allow-Headers': 'authorization,content-type', 'Content-Type': 'text/javascript' });
     response.end(body);
   }).listen(0, '127.0.0.1').unref();
@@ -92,6 +92,84 @@ describe('like-button', { concurrency: 3 }, () => {
     assert.deepEqual(cdn.requests.filter(({ url, token }) => token && url.includes('injected')), []);
     await page.evaluate((token) => likewise.configure({ token: () => token }), mint('bob'));
     await shows(page, '1/0 none ready');
+  });
+
+  scenario('each kind of script tag loads the module once, and injected HTML cannot change its address', async (visit) => {
+    const foreign = await startForeignServer();
+    const url = `${visit.proxy}/likewise.js`;
+    const tags = [`src="${url}"`, `async src="${url.replace('http:', '')}?v=1"`, `defer crossorigin src="${url}"`, `type="module" src="${url}"`];
+
+    for (const [i, attributes] of tags.entries()) {
+      const page = await openPage(visit, `
+        <meta http-equiv="Content-Security-Policy" content="script-src 'nonce-abc'; require-trusted-types-for 'script'">
+        <base href="${foreign.url}"><form name="currentScript" src="${foreign.url}/likewise.js"></form>
+        <script nonce="abc" ${attributes}></script><like-button video-id="${visit.id}-${i}"></like-button>`);
+      await shows(page, '0/0 none ready');
+      await click(page, 'like');
+      await shows(page, '1/0 like ready');
+      await page.close();
+    }
+    assert.deepEqual(foreign.requests, []);
+
+    // The page's own origin serves the scripts, and the parser reads the <base> before the loader runs.
+    await visit.context.route(`${listed}/likewise.*`, async (route) => {
+      await route.fulfill({ response: await route.fetch({ url: route.request().url().replace(listed, node) }) });
+    });
+    const page = await openPage(visit, `<script defer src="/likewise.js"></script><base href="${foreign.url}"><like-button></like-button>`);
+    await shows(page, '–/– none ready');
+    assert.deepEqual(foreign.requests, []);
+
+    await load(page, listed);
+    assert.ok(await page.evaluate(() => likewise.LikeButton === customElements.get('like-button')));
+  });
+
+  scenario('a click bubbles, but a surrounding link, label or summary does not act', async (visit) => {
+    const button = '<like-button><i slot="like-icon">🎉</i></like-button>';
+    const page = await open(visit, `<a href="#left">${button}</a> <label><input type="checkbox">${button}</label>
+      <details><summary>${button}</summary></details> <a href="#followed"><like-button readonly></like-button></a>`);
+    await page.evaluate(() => {
+      window.events = [];
+      for (const type of ['reaction', 'click']) addEventListener(type, () => events.push(type));
+    });
+
+    for (const icon of await page.getByText('🎉').all()) {
+      await icon.click();
+      assert.deepEqual(await page.evaluate(() => events.splice(0)), ['reaction', 'click']);
+    }
+    assert.equal(await page.evaluate(() => location.hash), '');
+    assert.equal(await page.locator(':checked, [open]').count(), 0);
+
+    await page.locator('[readonly]').click();
+    await page.waitForURL(/#followed/);
+  });
+
+  scenario('focus() selects the like side for the keyboard, also inside a link', async (visit) => {
+    const page = await open(visit, `<a href="#left"><like-button video-id="${visit.id}"></like-button></a>`);
+    await shows(page, '0/0 none ready');
+
+    await page.evaluate(() => document.querySelector('like-button').focus());
+    assert.equal(await page.locator('[part=like]:focus').count(), 1);
+
+    await page.keyboard.press('Enter');
+    await shows(page, '1/0 like ready');
+    assert.equal(await page.evaluate(() => location.hash), '');
+  });
+
+  scenario('a row of emoji has distinct names and no needless groups, and CSS hides a count of zero', async (visit) => {
+    const page = await open(visit, `<style>like-button::part(zero) { display: none }</style>
+      <like-button like-only video-id="${visit.id}" like-label="Hooray"><i slot="like-icon">🎉</i></like-button>
+      <like-button like-only likes="0"><i slot="like-icon">🚂</i></like-button>
+      <like-button like-only likes="7" label="Post"><i slot="like-icon" aria-hidden="true">thumb_up</i></like-button>`);
+    const visibleCounts = () => page.locator('[part~=count]:visible').allTextContents();
+    await shows(page, '0/0 none ready');
+
+    const names = (await page.locator('body').ariaSnapshot()).match(/(group|button)( ".*?")?/g);
+    assert.deepEqual(names, ['button "Hooray: 0"', 'button "Like 🚂: 0"', 'group "Post"', 'button "Like: 7"']);
+    assert.deepEqual(await visibleCounts(), ['7']);
+
+    await page.getByText('🎉').click();
+    await shows(page, '1/0 like ready');
+    assert.deepEqual(await visibleCounts(), ['1', '7']);
   });
 
   scenario('buttons show the next user when they return, and after refresh', async (visit) => {
@@ -199,15 +277,15 @@ describe('like-button', { concurrency: 3 }, () => {
 
   scenario("the button takes the page's font size, language, labels and icon, and can be disabled or read-only", async (visit) => {
     const page = await open(visit, `<p style="font-size: 12px"><like-button video-id="huge" like-only disabled><i slot="like-icon">🎉</i></like-button>`);
-    await page.getByRole('button', { name: /^Like: 9,007,199/, disabled: true }).dispatchEvent('click');
+    await page.getByRole('button', { name: /^Like 🎉: 9,?007\.2T/, disabled: true }).dispatchEvent('click');
     assert.equal((await page.locator('like-button').boundingBox()).height, 33);
     assert.deepEqual([await page.getByText('🎉').isVisible(), await page.locator('[part=icon]:visible').count()], [true, 0]);
     await page.evaluate(() => likewise.configure({ labels: { 'like-label': 'Gut' } }));
     await page.evaluate(() => (document.documentElement.lang = 'de'));
     await setAttribute(page, 'disabled', 'false');
-    await page.getByRole('button', { name: /^Gut: 9\.007\.199/, disabled: false }).waitFor();
+    await page.getByRole('button', { name: /^Gut 🎉: 9\.?007,2/, disabled: false }).waitFor();
     await setAttribute(page, 'readonly', '');
-    await page.getByRole('img', { name: /^Gut: 9\.007\.199/ }).click();
+    await page.getByRole('img', { name: /^Gut 🎉: 9\.?007,2/ }).click();
     assert.equal(await page.getByRole('button').count(), 0);
     assert.deepEqual(await page.evaluate(() => states.filter((state) => state.endsWith('pending'))), []);
   });
@@ -236,12 +314,40 @@ describe('like-button', { concurrency: 3 }, () => {
     await until(() => streamed().includes(499) && Math.min(...streamed()) > 480, true);
   });
 
+  scenario('a fast scroll past 300 buttons opens one new stream, after the scroll has settled', async (visit) => {
+    await visit.context.clock.install();
+    const rows = Array.from({ length: 320 }, (_, i) => `<div><like-button video-id="${visit.id}_${i}"></like-button></div>`);
+    const page = await open(visit, rows.join(''));
+    await until(() => visit.streams.size, 1);
+
+    await page.clock.pauseAt(Date.now() + 5000);
+    for (let step = 0; step < 30; step++) {
+      await page.evaluate(() => new Promise((resolve) => {
+        scrollBy(0, 440);
+        new IntersectionObserver(() => resolve()).observe(document.body); // the fake clock stops requestAnimationFrame
+      }));
+      await page.clock.runFor(120);
+    }
+    assert.equal(visit.count(/^GET.*:watch/), 1);
+    assert.equal(visit.streams.size, 1, 'the first stream stays open during the scroll');
+
+    await page.clock.runFor(1000);
+    await page.clock.resume();
+    await until(() => visit.count(/^GET.*:watch.*_305/), 1);
+    await visit.likeAs('bob', `${visit.id}_305`);
+    await page.getByTitle('Like: 1', { exact: true }).waitFor();
+    assert.equal(visit.count(/^GET.*:watch/), 2);
+    assert.ok(visit.count(/^GET.*:batchGet/) < 20, 'several steps share a read');
+  });
+
   scenario('axe-core finds no violation in any state, light and dark', async (visit) => {
     const buttons = ['', 'like-only', 'bare', 'readonly', 'disabled'].flatMap((look) =>
       ['ready', 'pending', 'error', 'disabled'].flatMap((state) => ['none', 'like', 'dislike'].map((reaction) =>
         `<like-button ${look} state="${state}" reaction="${reaction}" likes="4218" dislikes="96"></like-button>`)));
     const page = await open(visit, `<body style="background: Canvas"><main><h1>States</h1>${buttons.join(' ')}
       <like-button></like-button> <like-button likes="12"></like-button>
+      <like-button likes="1234567" dislikes="123456"></like-button> <like-button lang="de" likes="1234567"></like-button>
+      <like-button like-only likes="12"><span slot="like-icon">Helpful</span></like-button>
       <like-button like-only likes="12" like-label="Party"><span slot="like-icon">🎉</span></like-button></main>`);
     await page.evaluate(readFileSync('node_modules/axe-core/axe.min.js', 'utf8'));
     for (const scheme of ['light', 'dark']) {

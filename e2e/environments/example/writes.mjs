@@ -47,7 +47,7 @@ describe('writes', { concurrency: 3 }, () => {
   scenario('a closing page sends no click after the token function threw', async (visit) => {
     const page = await openReady(visit);
     const writes = await page.evaluate(async ([url, token]) => {
-      const video = new (await import(`${url}/likewise.js`)).Client({ url, token: () => token ?? Promise.reject(new Error('login required')) }).video('left');
+      const video = new (await import(`${url}/likewise.mjs`)).Client({ url, token: () => token ?? Promise.reject(new Error('login required')) }).video('left');
       await video.set('none');
       token = undefined;
       const urls = [];
@@ -156,7 +156,7 @@ describe('writes', { concurrency: 3 }, () => {
   });
 
   scenario('without a DOM, the client writes and reads 100 ids of 255 bytes, and refuses invalid ids', async (visit) => {
-    const { Client } = await import(`data:text/javascript,${encodeURIComponent(await (await fetch(`${node}/likewise.js`)).text())}`);
+    const { Client } = await import(`data:text/javascript,${encodeURIComponent(await (await fetch(`${node}/likewise.mjs`)).text())}`);
     const client = new Client({ url: node, token: () => mint('ann') });
     const ids = Array.from({ length: 100 }, (_, i) => `${visit.id}/${100 + i} %2F+&;'${'ü'.repeat(103)}x`);
     assert.equal(Buffer.byteLength(ids[0]), 255);

@@ -11,7 +11,8 @@ import (
 // pageHandlers returns the embedded pages and the pages of cfg, by path.
 func pageHandlers(cfg Config) map[string]http.Handler {
 	pages := map[string]http.Handler{
-		"/likewise.js":  web.Script(),
+		"/likewise.js":  web.Loader(),
+		"/likewise.mjs": web.Module(),
 		"/openapi.yaml": staticPage("application/yaml", openapi.YAML),
 		"/openapi.json": staticPage("application/json", openapi.JSON),
 	}

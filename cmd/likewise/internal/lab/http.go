@@ -34,7 +34,7 @@ func (l *lab) handler(token string) http.Handler {
 		fmt.Fprint(w, strings.Replace(page, "{{token}}", token, 1))
 	})
 	mux.Handle("GET /web/{file}", http.FileServerFS(assets))
-	mux.Handle("GET /likewise.js", web.Script())
+	mux.Handle("GET /likewise.mjs", web.Module())
 	mux.Handle("GET "+console.Path+"theme.css", console.Handler())
 
 	for name, handler := range map[string]http.Handler{
