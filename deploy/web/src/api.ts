@@ -79,6 +79,7 @@ export class Api {
   canDislike = true;
   canStream = true;
   #privateCounts = false;
+  #originAllowed = false; // a read with a token has passed the CORS preflight
 
   constructor(readonly url: string, readonly tokens: Tokens) {
     this.writes = new RecentWrites(url);
@@ -90,7 +91,12 @@ export class Api {
       if (!token || intent.dropped) throw new StatusError(403, 'the user is not logged in');
       // A browser may refuse keepalive, so repeats go without it.
       intent.keptAlive = !intent.attempts;
-      return this.#sendClick(id, intent, token, { signal, keepalive: intent.keptAlive }).finally(() => (intent.keptAlive = false));
+      try {
+        return await this.#sendClick(id, intent, token, { signal, keepalive: intent.keptAlive }).finally(() => (intent.keptAlive = false));
+      } catch (error) {
+        if (error instanceof TypeError && !this.#originAllowed) await abortable(this.#checkOrigin(id, token), signal);
+        throw error;
+      }
     }, () => abortable(this.tokens.getForWrite(intent.user), signal));
   }
 
@@ -147,6 +153,19 @@ export class Api {
     }
   }
 
+  /**
+   * Throws if the node refuses the page's origin. A browser reports that refusal as a network error.
+   * But every origin can load the script, and only a listed origin can read with a token.
+   */
+  async #checkOrigin(id: string, token: string) {
+    const scriptError = await request(`${this.url}/likewise.js`, { cache: 'no-store' }).then(() => undefined, (reason: Error) => reason);
+    if (scriptError) return;
+
+    const readError = await this.#batchGet(query([id]), token).then(() => undefined, (reason: Error) => reason);
+    // The endless wait stops the retries. Status 0 leaves the write unconfirmed, because a bad network can look like a refusal.
+    if (readError instanceof TypeError) throw new StatusError(0, "the node's --cors-origins must list this origin", Infinity);
+  }
+
   #sendClick(id: string, intent: Intent, token: string, init: RequestInit) {
     const { visitor } = this.tokens;
     // Note the write before sending it, because the page may close before the reply.
@@ -170,6 +189,7 @@ export class Api {
   async #batchGet(parameters: string, token?: string): Promise<Outcome[]> {
     const reply = JSON.parse(await request(`${this.url}/v1/reaction-counts:batchGet?${parameters}`, { headers: bearer(token) }));
     this.canDislike = reply.dislikeMode !== 'DISLIKES_OFF';
+    this.#originAllowed ||= !!token;
     return reply.outcomes;
   }
 

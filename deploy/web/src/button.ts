@@ -3,7 +3,7 @@
 import type * as types from '../likewise';
 import type { Client } from './client';
 import { formatCount, languageOf, optional, pageId, watchPage } from './page';
-import { clientFor, hasFlag, refresh, settings } from './settings';
+import { clientFor, closeUnusedClients, hasFlag, leaveGroup, refresh, settings } from './settings';
 import { addStyles, createGroup, kinds, setAttributes, setText } from './template';
 import { watchViewport } from './viewport';
 
@@ -90,8 +90,12 @@ export class LikeButton extends Base implements types.LikeButton {
     this.#update(false);
   }
 
-  attributeChangedCallback(_name: string, before: string | null, after: string | null) {
-    if (connected.has(this) && before !== after) this.#update();
+  attributeChangedCallback(name: string, before: string | null, after: string | null) {
+    if (!connected.has(this) || before === after) return;
+
+    // A framework gives a renewed token to one button after the other. Wait until all buttons have the token.
+    if (name === 'token') queueMicrotask(() => this.#update());
+    else this.#update();
   }
 
   #update(nearViewport = this.#nearViewport) {
@@ -101,10 +105,14 @@ export class LikeButton extends Base implements types.LikeButton {
       this.#unsubscribe?.();
       this.#unsubscribe = undefined;
     }
-    if (video !== this.#video) this.#view = undefined;
+    if (video !== this.#video) this.#view &&= video?.view;
     this.#video = video;
     if (nearViewport) this.#unsubscribe ??= video?.subscribe((view) => this.#render(view));
     if (connected.has(this)) this.#render();
+
+    // A removed button closes no client, because the app's next route usually needs the same client.
+    if (this.client) closeUnusedClients();
+    else leaveGroup(this);
   }
 
   #findVideo(): types.Video | undefined {
@@ -112,7 +120,7 @@ export class LikeButton extends Base implements types.LikeButton {
     this.#id = this.getAttribute('video-id') ?? (hasFlag(this, 'page') ? pageId() : null);
     if (this.#id === null || !connected.has(this)) return;
     try {
-      return (this.client = clientFor(this)).video(this.#id);
+      return (this.client = clientFor(this, this.#id)).video(this.#id);
     } catch (error) {
       if (this.#nearViewport) console.warn(`likewise: ${error}`);
     }
@@ -127,6 +135,7 @@ export class LikeButton extends Base implements types.LikeButton {
     if (!this.#dispatch('reaction', this.#lastClick) || !video) return;
     const view = await (target === 'retry' ? video.retry() : video.set(this.#lastClick));
     if (video === this.#video) this.#render(video.view); // a button far from the viewport has no subscription
+    this.#update(); // the token may have changed during the write
     if (view === this.#reportedView) return; // fast clicks share one write
     this.#reportedView = view;
     this.#dispatch('reacted', { videoId, reaction: view.reaction, error: view.error });

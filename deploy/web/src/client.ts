@@ -9,6 +9,7 @@ export class Client implements types.Client {
   #videos = new Map<string, VideoState>();
   #api: Api;
   #live: Live;
+  #listening = new AbortController();
   #syncTimer?: ReturnType<typeof setTimeout>;
 
   constructor(options: types.Options) {
@@ -16,20 +17,22 @@ export class Client implements types.Client {
     this.#api = new Api(url, new Tokens({ ...options, url }, () => this.#changeUser()));
     this.#live = new Live(this.#api, (message) => this.#receive(message));
     if (!globalThis.document) return;
+
+    const { signal } = this.#listening;
     // While the user was away, the user may have logged in, or reacted on another device.
-    addEventListener('focus', () => this.refresh());
+    addEventListener('focus', () => this.refresh(), { signal });
     // A browser may freeze a hidden tab, so a hidden tab must not lead the stream.
-    document.addEventListener('visibilitychange', () => (document.hidden ? this.#live.watch([]) : this.refresh()));
-    addEventListener('pageshow', (event) => event.persisted && this.refresh());
-    addEventListener('pagehide', () => this.#videos.forEach((video) => video.flush()));
+    document.addEventListener('visibilitychange', () => (document.hidden ? this.#live.watch([]) : this.refresh()), { signal });
+    addEventListener('pageshow', (event) => event.persisted && this.refresh(), { signal });
+    addEventListener('pagehide', () => this.#videos.forEach((video) => video.flush()), { signal });
     addEventListener('online', () => {
       this.#live.reconnect();
       this.refresh();
       for (const video of this.#videos.values()) video.resume();
-    });
+    }, { signal });
   }
 
-  video(id: string): types.Video {
+  video(id: string): VideoState {
     checkId(id);
     if (!this.#videos.has(id)) {
       this.#videos.set(id, new VideoState(id, this.#api, {
@@ -59,6 +62,16 @@ export class Client implements types.Client {
 
   prepare() {
     this.#api.tokens.prepare().catch(() => {}); // the click tries again, and reports the error
+  }
+
+  get inUse() {
+    return [...this.#videos.values()].some((video) => video.inUse);
+  }
+
+  /** Removes the client's listeners, so that the browser can free the client. */
+  close() {
+    this.#listening.abort();
+    this.#live.close();
   }
 
   get #watched() {

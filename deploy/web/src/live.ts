@@ -75,6 +75,11 @@ export class Live {
     this.#leader?.restart();
   }
 
+  close() {
+    this.watch([]);
+    this.#channel?.close();
+  }
+
   #publish(message: Message) {
     if (this.#locks) this.sendToOtherTabs(message);
     this.#receive(message);

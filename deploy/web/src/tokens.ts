@@ -4,22 +4,11 @@
 // Only a page that closes before the site's answer sends a click with the previous answer.
 import type { Options } from '../likewise';
 import { claimsOf, userOf } from './claims';
-import { isOffline, isTemporary, request, StatusError, withTimeout } from './http';
+import { isOffline, isTemporary, open, StatusError, withTimeout } from './http';
 import { Visitor } from './visitor';
 
 const renewBeforeExpiry = 5000;
 const prepareInterval = 5000; // limits the requests of a pointer that moves over a list
-
-/** Reads the token from a page of the site. An empty reply or a refusal means that no user is logged in. */
-async function fetchToken(url: string): Promise<string | undefined> {
-  try {
-    const text = (await request(url, { cache: 'no-store' })).trim();
-    if (/^[\w-]+\.[\w-]+\.[\w-]+$/.test(text)) return text;
-    if (text) console.warn(`likewise: ${url} must return only the token, as plain text`);
-  } catch (error) {
-    if (isTemporary(error)) throw error;
-  }
-}
 
 export class Tokens {
   readonly visitor: Visitor;
@@ -30,6 +19,7 @@ export class Tokens {
   #reading?: Promise<string>; // the newest call of the site, while that call is in flight
   #readAt = 0;
   #refreshes = 0;
+  #redirectsUsers = false; // a redirect has led to a token, so a redirect is no sign of a guest
 
   constructor(private options: Options, private onUserChange: () => void) {
     this.visitor = new Visitor(options.url);
@@ -88,7 +78,7 @@ export class Tokens {
   /** Asks the site for the token. Only the answer to the newest call becomes the current token. */
   read(): Promise<string> {
     const { token, tokenUrl } = this.options;
-    const ask = async () => (await (token ? token() : tokenUrl && fetchToken(tokenUrl))) || '';
+    const ask = async (signal: AbortSignal) => (await (token ? token() : tokenUrl && this.#fetchToken(tokenUrl, signal))) || '';
     const reading: Promise<string> = withTimeout(ask)
       .then((answer) => {
         if (this.#reading === reading) this.#use(answer);
@@ -121,6 +111,29 @@ export class Tokens {
   refresh() {
     this.#refreshes++;
     this.expire();
+  }
+
+  /** Reads the token from a page of the site. An empty reply, a refusal or a redirect to a login page means a guest. */
+  async #fetchToken(url: string, signal: AbortSignal): Promise<string | undefined> {
+    let response: Response;
+    try {
+      response = await open(url, { cache: 'no-store', signal });
+    } catch (error) {
+      if (!isTemporary(error)) return;
+      if (error instanceof StatusError || this.#redirectsUsers) throw error;
+
+      // A browser reports a redirect to a login page on another origin as a network error. Only a second request shows the redirect.
+      const { type } = await fetch(url, { cache: 'no-store', signal, redirect: 'manual' });
+      if (type === 'opaqueredirect') return;
+      throw error;
+    }
+
+    const text = (await response.text()).trim();
+    if (/^[\w-]+\.[\w-]+\.[\w-]+$/.test(text)) {
+      this.#redirectsUsers ||= response.redirected;
+      return text;
+    }
+    if (text) console.warn(`likewise: ${url} must return only the token, as plain text`);
   }
 
   async #settle() {

@@ -85,6 +85,11 @@ export class VideoState implements Video {
     return this.#listeners.size > 0;
   }
 
+  /** Is true while the video has a subscriber, or a click to send. */
+  get inUse() {
+    return this.watched || this.#sending || (!!this.#error && this.#failedOffline);
+  }
+
   get needsRead() {
     return this.watched && this.#stale && !this.#sending && this.#readGeneration !== this.#generation;
   }
@@ -144,6 +149,24 @@ export class VideoState implements Video {
       if (this.#others) this.#live = { ...this.#others, asOf: this.#live?.asOf ?? '' };
       this.#others = this.#unconfirmed = this.#error = undefined;
     }
+    this.invalidate();
+    this.#update();
+  }
+
+  /** Copies the video's state from another client of the same user, so that a button keeps its view until the next read. */
+  inherit(previous: VideoState) {
+    if (this.inUse) return;
+
+    this.#confirmed = previous.#confirmed;
+    this.#others = previous.#others;
+    this.#live = previous.#live;
+    this.#lastClick = previous.#lastClick;
+    this.#unconfirmed = previous.#unconfirmed;
+    this.#error = previous.#error;
+    this.#deleted = previous.#deleted;
+    this.#disabled = previous.#disabled;
+    this.api.canDislike = previous.api.canDislike;
+
     this.invalidate();
     this.#update();
   }

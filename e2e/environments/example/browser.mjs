@@ -95,6 +95,8 @@ describe('like-button', { concurrency: 3 }, () => {
     await shows(page, '1/0 none ready');
     await click(page, 'like');
     await shows(page, '1/0 none error');
+    assert.equal(visit.count(/^OPTIONS.*votes/), 1, 'the click fails without a retry');
+    assert.match(await page.locator('[part=retry]').getAttribute('title'), /--cors-origins/);
     assert.equal(await visit.storedReaction(), 'NONE');
   });
 

@@ -35,7 +35,7 @@ async function listen(port, handler) {
 for (const origin of [listed, unlisted]) {
   await listen(new URL(origin).port, async (request, response) => {
     const visit = visits.get(request.headers.cookie?.match(/visit=([\w-]+)/)[1]);
-    if (request.url === '/like-token') response.end(await visit.token());
+    if (request.url.startsWith('/like-token')) response.end(await visit.token(response));
     else response.writeHead(200, { 'Content-Type': 'text/html' }).end(visit?.html);
   });
 }

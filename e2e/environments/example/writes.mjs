@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, describe } from 'node:test';
-import { browser, claimNode, click, mint, node, scenario, shows, until } from './harness.mjs';
+import { browser, claimNode, click, mint, node, scenario, shows, unlisted, until } from './harness.mjs';
 
 const votes = /^POST \/v1\/votes$/;
 
@@ -17,6 +17,39 @@ const clickUnprepared = (page, ...parts) =>
   page.locator('like-button').evaluate((button, ids) => ids.forEach((id) => button.shadowRoot.getElementById(id).click()), parts);
 const stored = (visit, ...users) => Promise.all(users.map((user) => visit.call(user, visit.id)));
 const likes = async (id) => (await (await fetch(`${node}/v1/videos/${id}/reaction-counts?maxStaleness=0s`)).json()).counts.likes;
+
+const redirect = (response, location) => void response.writeHead(302, { location });
+const renewedToken = (user = 'ann') => mint(user, 900, { jti: randomUUID() });
+const setToken = (buttons, token) => buttons.evaluateAll((all, value) => all.forEach((button) => button.setAttribute('token', value)), token);
+const distinctStates = (page) => page.evaluate(() => [...new Set(states)]);
+
+// Opens two buttons with the same attribute token. Ann likes the video of both buttons.
+async function openPair(visit) {
+  await visit.likeAs('ann');
+  const attributes = `token="${renewedToken()}"`;
+  const page = await visit.open({ attributes, more: `<like-button video-id="${visit.id}" ${attributes}></like-button>` });
+  await shows(page, '1/0 like ready');
+
+  await page.evaluate(() => states.splice(0, states.length - 1));
+  return { page, buttons: page.locator('like-button') };
+}
+
+// Counts the listeners of the window, and the channels that the garbage collector cannot free.
+async function countResources(page) {
+  const session = await page.context().newCDPSession(page);
+  const find = async (expression) => (await session.send('Runtime.evaluate', { expression })).result.objectId;
+
+  const { listeners } = await session.send('DOMDebugger.getEventListeners', { objectId: await find('window') });
+  const { objects } = await session.send('Runtime.queryObjects', { prototypeObjectId: await find('BroadcastChannel.prototype') });
+  await session.detach();
+  return `${listeners.length} listeners, channels: ${objects.description}`;
+}
+
+// Clicks the first button, and returns the token of the write.
+async function tokenOfClick(page, part) {
+  const [request] = await Promise.all([page.waitForRequest(/votes/), click(page, part)]);
+  return request.headers().authorization.replace('Bearer ', '');
+}
 
 describe('writes', { concurrency: 3 }, () => {
   after(() => browser.close());
@@ -73,6 +106,91 @@ describe('writes', { concurrency: 3 }, () => {
       await visit.context.setOffline(false);
       await shows(page, `${state} ready`);
       assert.equal(visit.count(votes), writes);
+    });
+  }
+
+  scenario('the attribute token changes nothing visible in 100 renewals, and leaves nothing behind', async (visit) => {
+    const { page, buttons } = await openPair(visit);
+    await buttons.first().hover(); // Playwright adds its own listeners at first use
+    await setToken(buttons, renewedToken());
+    const before = await countResources(page);
+
+    let token;
+    for (let i = 0; i < 100; i++) {
+      token = renewedToken();
+      if (i % 10 === 0) await setToken(buttons.first(), token); // one button gets the token earlier
+      await setToken(buttons, token);
+    }
+    assert.deepEqual(await distinctStates(page), ['1/0 like ready']);
+    assert.equal(await tokenOfClick(page, 'dislike'), token);
+    await shows(page, '0/1 dislike ready');
+
+    await setToken(buttons, renewedToken('bob'));
+    await shows(page, '0/1 none ready');
+    await until(() => countResources(page), before);
+  });
+
+  scenario('the attribute token of another button has no effect, although the forged token names the same user', async (visit) => {
+    visit.expectedErrors = /status of 401|likewise:/;
+    const { page, buttons } = await openPair(visit);
+    const token = await buttons.first().getAttribute('token');
+
+    await setToken(buttons.last(), token.replace(/[^.]+$/, 'forged'));
+    await buttons.last().locator('[part=dislike]').click();
+    await buttons.last().locator('[data-state=error]').waitFor();
+    assert.deepEqual(await distinctStates(page), ['1/0 like ready']);
+    assert.equal(await visit.storedReaction(), 'LIKE');
+
+    assert.equal(await tokenOfClick(page, 'like'), token);
+    await shows(page, '0/0 none ready');
+  });
+
+  for (const [name, selector] of [['one button', 'like-button:first-of-type'], ['all buttons', 'like-button']]) {
+    scenario(`the attribute token of ${name} can change while a click is pending`, async (visit) => {
+      visit.expectedErrors = /net::ERR_/;
+      const { page } = await openPair(visit);
+      const token = renewedToken();
+      await visit.context.setOffline(true);
+      await click(page, 'dislike');
+
+      await setToken(page.locator(selector), token);
+      await visit.context.setOffline(false);
+      await shows(page, '0/1 dislike ready');
+      assert.deepEqual(await distinctStates(page), ['1/0 like ready', '0/1 dislike pending', '0/1 dislike ready']);
+      assert.equal(await tokenOfClick(page, 'like'), token);
+    });
+  }
+
+  scenario('a token route that redirects to a login page on another origin lets a visitor like', async (visit) => {
+    visit.expectedErrors = /CORS policy|ERR_FAILED/;
+    visit.token = (response) => redirect(response, `${unlisted}/login`);
+    const page = await openReady(visit, { attributes: 'visitors' });
+
+    await click(page, 'like');
+    await shows(page, '1/0 like ready');
+    assert.equal(await likes(visit.id), '1');
+  });
+
+  for (const [name, path, fail] of [
+    ['a network error', '/like-token', (response) => void response.destroy()],
+    ['status 503', '/like-token', (response) => void response.writeHead(503)],
+    ['a network error behind a redirect', '/like-token/', (response) => void response.destroy()],
+  ]) {
+    scenario(`a token route with ${name} does not turn a user into a visitor`, async (visit) => {
+      let answer = () => mint('ann');
+      visit.expectedErrors = /net::ERR_|status of 503/;
+      visit.token = (response) => (response.req.url === path ? answer(response) : redirect(response, path));
+      const page = await openReady(visit, { attributes: 'visitors' });
+      await until(() => visit.count(/^GET.*ownReaction/) > 0, true);
+
+      answer = fail;
+      await clickUnprepared(page, 'like');
+      await until(() => visit.errors.length > 2, true); // the click has asked the site again
+      answer = () => mint('ann');
+
+      await shows(page, '1/0 like ready');
+      assert.equal(await visit.storedReaction(), 'LIKE');
+      assert.equal(visit.count(/visitors/), 0);
     });
   }
 
