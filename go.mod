@@ -50,7 +50,7 @@ require (
 	go.opentelemetry.io/proto/otlp v1.11.0 // tests: decodes the traces of real nodes
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
 	go.uber.org/zap v1.28.0 // structured logs
-	golang.org/x/net v0.60.0 // the public HTTP/2 server, and HPACK to count header fields before the server stores them; checks the relay's headers
+	golang.org/x/net v0.60.0 // the public HTTP/2 server, and HPACK to count header fields before the server stores them; checks the relay's headers; punycode
 	golang.org/x/sync v0.25.0 // errgroup: Run returns when all it started has ended
 	golang.org/x/sys v0.50.0 // a port that is held before it listens, and how long an unanswered connection lives; in tests, TUN devices
 	golang.org/x/term v0.48.0 // the demo's live line, only where there is a terminal

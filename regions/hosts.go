@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/net/idna"
+
 	"likewise/regions/internal/rpc"
 )
 
@@ -50,7 +52,25 @@ func (c HTTPConfig) allowsHost(hostPort string) bool {
 // validateHostName rejects a name that would never match a request.
 func validateHostName(name string) error {
 	if !regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`).MatchString(name) {
-		return fmt.Errorf("want a name such as ops.example.com, with no scheme, port or wildcard, have %q", name)
+		return fmt.Errorf("want a name such as ops.example.com, with no scheme, port or wildcard, have %q%s", name, PunycodeHint(name))
 	}
 	return nil
+}
+
+// PunycodeHint returns the end of an error message, with the ASCII form of an international host name or origin.
+// It returns "" if name has no label to convert.
+func PunycodeHint(name string) string {
+	internationalLabel := regexp.MustCompile(`[\w-]*[^[:ascii:]][^.:/]*`)
+	ascii := internationalLabel.ReplaceAllStringFunc(name, func(label string) string {
+		converted, err := idna.Lookup.ToASCII(label)
+		if err != nil {
+			return label
+		}
+		return converted
+	})
+
+	if ascii == name {
+		return ""
+	}
+	return fmt.Sprintf(": its punycode form is %q", ascii)
 }

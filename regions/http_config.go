@@ -38,8 +38,10 @@ type HTTPConfig struct {
 
 func (c HTTPConfig) validate() error {
 	var errs []error
-	if err := gateway.Origins(c.CORSOrigins).Validate(); err != nil {
-		errs = append(errs, fmt.Errorf("--cors-origins: %w", err))
+	for _, origin := range c.CORSOrigins {
+		if err := gateway.ValidateOrigin(origin); err != nil {
+			errs = append(errs, fmt.Errorf("--cors-origins: %w, have %q%s", err, origin, PunycodeHint(origin)))
+		}
 	}
 
 	for _, name := range c.AllowedHosts {

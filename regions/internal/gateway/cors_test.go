@@ -82,7 +82,10 @@ func TestOriginsMatchAlikeForCORSAndVisitors(t *testing.T) {
 		},
 	} {
 		origins := Origins(strings.Fields(tt.entries))
-		require.NoError(t, origins.Validate())
+		for _, entry := range origins {
+			require.NoError(t, ValidateOrigin(entry))
+		}
+
 		g := newTestGateway(func(cfg *Config) {
 			cfg.CORSOrigins, cfg.IssueVisitorToken = origins, func(*http.Request) (string, error) { return "token", nil }
 		})
@@ -118,8 +121,8 @@ func TestOriginsRefuseUnsafeAndMalformedEntries(t *testing.T) {
 		"own port":           "https://app.example:443 http://app.example:80 https://*.example.app:443 http://[::1]:80",
 	} {
 		for entry := range strings.FieldsSeq(entries) {
-			require.ErrorContains(t, Origins{siteOrigin, entry}.Validate(), message, entry)
+			require.ErrorContains(t, ValidateOrigin(entry), message, entry)
 		}
 	}
-	require.Error(t, Origins{""}.Validate(), "an empty entry would match a request without an Origin header")
+	require.Error(t, ValidateOrigin(""), "an empty entry would match a request without an Origin header")
 }

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -28,17 +27,8 @@ var (
 //   - "loopback", which matches localhost, its subdomains and the loopback addresses, with any scheme and port.
 type Origins []string
 
-// Validate returns an error for the first entry that would match no request, or the pages of any site.
-func (o Origins) Validate() error {
-	for _, entry := range o {
-		if err := validateOrigin(entry); err != nil {
-			return fmt.Errorf("%w, have %q", err, entry)
-		}
-	}
-	return nil
-}
-
-func validateOrigin(entry string) error {
+// ValidateOrigin returns an error for an entry of Origins that would match no request, or the pages of any site.
+func ValidateOrigin(entry string) error {
 	scheme, host, port := splitOrigin(entry)
 	defaultPort, isHTTP := map[string]string{"http": "80", "https": "443"}[scheme]
 	_, portErr := strconv.ParseUint(port, 10, 16)

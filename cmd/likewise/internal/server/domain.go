@@ -50,7 +50,8 @@ func (c *Serve) checkDomain() error {
 	case c.Domain == "":
 		return nil
 	case !regexp.MustCompile(`^([a-z0-9-]+\.)+[a-z][a-z0-9-]*$`).MatchString(c.Domain):
-		return cli.FlagErrorf("domain", "want one name in lower-case ASCII, such as likes.example.com, have %q", c.Domain)
+		return cli.FlagErrorf("domain", "want one name in lower-case ASCII, such as likes.example.com, have %q%s",
+			c.Domain, regions.PunycodeHint(c.Domain))
 	case c.TLSCert != "":
 		return cli.FlagErrorf("domain", "cannot be used with --tls-cert: remove one of the two")
 	case c.Data == "":
