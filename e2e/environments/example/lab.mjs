@@ -231,16 +231,16 @@ scenario('The button: the copied HTML stores a like from another site', async ()
   }
 }, { permissions: ['clipboard-read', 'clipboard-write'] });
 
-scenario('On a phone, the navigation is whole, and a tap in Break it shows all four counters', async () => {
+scenario('On a phone, the navigation is whole, and a tap in Break it shows all four counters and the caption', async () => {
   const hidden = (selector) => page.locator(selector).evaluateAll((nodes) => nodes.filter((node) => {
     const { left, right, top, bottom } = node.getBoundingClientRect();
     return ![[left + 4, top + 4], [right - 4, bottom - 4]].every(([x, y]) => node.contains(document.elementFromPoint(x, y)));
   }).map((node) => node.textContent));
   await page.getByRole('link', { name: 'Break it' }).tap();
-  assert.deepEqual(await hidden('nav a, #scenarios button'), []);
+  assert.deepEqual(await hidden('nav a, #pause, #scenarios button, #break figcaption'), []);
   await button('Two devices').tap();
   await shows('#break figcaption', /New errors/);
-  assert.deepEqual(await hidden('nav a, #scenarios button, .lane'), []);
+  assert.deepEqual(await hidden('nav a, #pause, #scenarios button, #break figcaption, .lane'), []);
 }, { viewport: { width: 375, height: 667 }, hasTouch: true, reducedMotion: 'reduce' });
 
 scenario('Pause motion stops the page until the next click', async () => {

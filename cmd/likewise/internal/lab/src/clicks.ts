@@ -43,12 +43,18 @@ let waiting = 0; // tasks in the queue that have not started
 
 /** Runs a task after the running task, so that each result belongs to one click. A later click replaces a waiting scenario. */
 function enqueue(task: () => unknown) {
-  if ($('#lanes').getBoundingClientRect().height < innerHeight) $('#lanes').scrollIntoView({ block: 'nearest' });
+  const picture = $(`${panel} .picture`);
+  if (picture.getBoundingClientRect().height < innerHeight) picture.scrollIntoView({ block: 'nearest' });
+
   waiting++;
-  queue = queue.then(() => (--waiting === 0 || task === reset) && task()).catch((error: Error) => {
+  queue = queue.then(() => {
+    waiting--;
+    picture.classList.add('running');
+    if (waiting === 0 || task === reset) return task();
+  }).catch((error: Error) => {
     reset(); // some counters may have missed a click
     report(panel, `The counters start again, because a request failed: ${error.message}.`);
-  });
+  }).finally(() => picture.classList.remove('running'));
 }
 
 function reset() {
