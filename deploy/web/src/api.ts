@@ -1,6 +1,7 @@
 // The REST calls. Each method makes one attempt. A call through #withToken makes a second attempt after status 401.
 import type { Counts, Reaction } from '../likewise';
 import { abortable, open, randomId, request, StatusError, statusOf } from './http';
+import { warnOnce } from './page';
 import type { Tokens } from './tokens';
 import { RecentWrites } from './writes';
 
@@ -187,7 +188,15 @@ export class Api {
   }
 
   async #batchGet(parameters: string, token?: string): Promise<Outcome[]> {
-    const reply = JSON.parse(await request(`${this.url}/v1/reaction-counts:batchGet?${parameters}`, { headers: bearer(token) }));
+    const url = `${this.url}/v1/reaction-counts:batchGet?${parameters}`;
+    const reply = await request(url, { headers: bearer(token) }).then(JSON.parse).catch((error) => {
+      // A web server answers an unknown path with the app's HTML, or with one of these statuses.
+      if (error instanceof SyntaxError || [403, 404].includes(statusOf(error))) {
+        warnOnce(`cannot read counts from ${this.url}: if the node has another address, call configure({ url })`);
+      }
+      throw error;
+    });
+
     this.canDislike = reply.dislikeMode !== 'DISLIKES_OFF';
     this.#originAllowed ||= !!token;
     return reply.outcomes;

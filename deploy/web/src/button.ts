@@ -2,7 +2,7 @@
 // It never changes its own attributes, because React compares them with the server's HTML.
 import type * as types from '../likewise';
 import type { Client } from './client';
-import { formatCount, languageOf, optional, pageId, watchPage } from './page';
+import { formatCount, languageOf, optional, pageId, warnOnce, watchPage } from './page';
 import { clientFor, closeUnusedClients, hasFlag, leaveGroup, refresh, settings } from './settings';
 import { addStyles, createGroup, kinds, setAttributes, setText } from './template';
 import { watchViewport } from './viewport';
@@ -122,7 +122,7 @@ export class LikeButton extends Base implements types.LikeButton {
     try {
       return (this.client = clientFor(this, this.#id)).video(this.#id);
     } catch (error) {
-      if (this.#nearViewport) console.warn(`likewise: ${error}`);
+      if (this.#nearViewport) warnOnce(error instanceof RangeError ? `set another video-id: ${error}` : `${error}`);
     }
   }
 

@@ -44,6 +44,33 @@ async function startForeignServer() {
   return { url: `http://127.0.0.1:${server.address().port}`, requests };
 }
 
+const longQuery = `/?title=${'ü'.repeat(124)}`; // 256 bytes
+const pageForms = [
+  // site, address, canonical link, id, warning
+  ['WordPress, plain', '/?p=1&replytocom=7#comment-7', 'https://example.com/?p=1', '/?p=1'],
+  ['WordPress, script', '/index.php?p=1', '/index.php?p=1', '/index.php?p=1'],
+  ['WordPress, next post', '/index.php?p=2', '?p=2', '/index.php?p=2'],
+  ['WordPress, post type', '/?post_type=book&p=3', '/?post_type=book&p=3', '/?p=3&post_type=book'],
+  ['WordPress, short link', '/?p=4', '/2024/05/hello/', '/2024/05/hello/'],
+  ['WordPress, path info', '/index.php/archives/5', null, '/index.php/archives/5'],
+  ['WordPress, category', '/?cat=6', null, '/', /video-id.*canonical/],
+  ['Hugo', '/posts/hello/index.html', '//example.com/posts/hello/', '/posts/hello/'],
+  ['Hugo, long appended query', `/posts/hello${longQuery}`, null, '/posts/hello/'],
+  ['Jekyll', '/news/2024/05/01/hello.html?from=mail#top', null, '/news/2024/05/01/hello.html'],
+  ['Ghost', '/welcome/?ref=newsletter', 'https://example.com/welcome/', '/welcome/'],
+  ['MediaWiki', '/w/index.php?title=Ü%26B', '?title=%C3%9C%26B', '/w/index.php?title=Ü%26B'],
+  ['PukiWiki, EUC-JP', '/?%A5%D8', '/?%A5%D8', '/?%A5%D8'],
+  ['phpBB', '/viewtopic.php?t=7', null, '/viewtopic.php', /video-id.*canonical/],
+  ['Docsify', '/docs/#/guide?id=setup', null, '/docs/', /set video-id$/],
+  ['AngularJS', '/#!/posts/8', '/#!/posts/8', '/', /set video-id$/],
+  ['React Router', '/posts/9?tab=comments', null, '/posts/9'],
+  ['Vue Router, one link for all routes', '/posts/10', '/', '/', /video-id.*canonical/],
+  ['tracked address', '/?utm_source=mail&fbclid=x', null, '/'],
+  ['tracked link', '/watch?v=11', '/watch?gclid=x&v=11&utm_medium=mail&_game=go', '/watch?_game=go&v=11'],
+  ['empty link', '/about?from=mail', '', '/about'],
+  ['long link', longQuery, longQuery, undefined, /video-id.*255 bytes/],
+];
+
 describe('like-button', { concurrency: 3 }, () => {
   after(() => browser.close());
 
@@ -243,6 +270,36 @@ describe('like-button', { concurrency: 3 }, () => {
     }
   });
 
+  scenario('the attribute page gives each form of address its id, and warns of a route that the id lacks', async (visit) => {
+    const page = await visit.context.newPage();
+    for (const [site, address, canonical, id, warning = /^$/] of pageForms) {
+      const link = canonical === null ? '' : `<link rel="canonical" href="${canonical}">`;
+      visit.html = `<!doctype html><meta charset="utf-8">${link}<like-button page token-url=""></like-button>`;
+      await page.goto(listed + address);
+
+      const read = id && page.waitForRequest(/:batchGet/);
+      await load(page, visit.proxy);
+      if (id) assert.equal(new URL((await read).url()).searchParams.get('videoIds'), id, site);
+      else await until(() => visit.errors.length, 1);
+
+      await shows(page, id ? '0/0 none disabled' : '–/– none disabled');
+      assert.ok(visit.errors.length <= 1, site);
+      assert.match(visit.errors.pop() ?? '', warning, site);
+    }
+  });
+
+  for (const status of [200, 403, 404]) {
+    scenario(`a bundle without url names the setting, if the site answers with status ${status}`, async (visit) => {
+      visit.expectedErrors = /likewise:|status of 40/;
+      const page = await openPage(visit, `<like-button video-id="${visit.id}"></like-button>`);
+      await page.route('**/assets/app.js', (route) => route.fulfill({ contentType: 'text/javascript', body: script }));
+      await page.route('**/v1/*', (route) => route.fulfill({ status, body: visit.html }));
+
+      await page.addScriptTag({ type: 'module', url: '/assets/app.js' });
+      await until(() => visit.errors.filter((text) => text.includes('configure({ url })')).length, 1);
+    });
+  }
+
   scenario('the attribute page takes the id from the canonical link or the address, and follows navigation', async (visit) => {
     const page = await open(visit, '<like-button page></like-button>', `/${visit.id}/über-uns/?from=mail#top`);
     const reads = (id) => until(() => visit.requests.some((line) => new URLSearchParams(line.split('?')[1]).get('videoIds') === id), true);
@@ -256,7 +313,7 @@ describe('like-button', { concurrency: 3 }, () => {
     }
     await shows(page, '0/0 none ready');
     await page.evaluate((href) => document.head.append(Object.assign(document.createElement('link'), { rel: 'canonical', href })),
-      `https://example.com/${visit.id}/%C3%BCber-uns/?page=2`);
+      `https://example.com/${visit.id}/%C3%BCber-uns/?utm_source=feed`);
     await shows(page, '1/0 like ready');
   });
 
