@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-//go:embed likewise.js
+//go:embed likewise.mjs
 var module string
 
 //go:embed loader.js

@@ -30,13 +30,13 @@ const loopbackOnly = {
   'network.connectivity-service.enabled': false,
 };
 
-// The query of a page's URL holds the button's id, its other attributes, and the page's Content Security Policy.
+// The query of a page's URL holds the button's id, its other attributes, the script's type, and the page's Content Security Policy.
 const server = createServer((request, response) => {
   const { pathname, searchParams } = new URL(request.url, site);
   if (pathname === '/like-token') return response.end(mint('ann'));
-  const { id, attributes = '', policy = '' } = Object.fromEntries(searchParams);
+  const { id, attributes = '', type = 'module', policy = '' } = Object.fromEntries(searchParams);
   response.writeHead(200, { 'Content-Type': 'text/html; charset=utf-8', 'Content-Security-Policy': policy });
-  response.end(twoLines.replace('"cat"', `"${id}" ${attributes}`));
+  response.end(twoLines.replace('module', type).replace('"cat"', `"${id}" ${attributes}`));
 });
 await once(server.listen(new URL(site).port, '127.0.0.1').unref(), 'listening');
 
@@ -115,6 +115,8 @@ describe('like-button in Firefox', () => {
   const scenario = profile({});
 
   scenario('a user likes, reloads, sees live counts, switches and undoes', {}, basicFlow);
+
+  scenario('the button works from a classic script', { type: 'text/javascript' }, (tab) => tab.click('like', '1/0 like ready'));
 
   scenario('the button works if the page requires Trusted Types', { policy: "require-trusted-types-for 'script'; trusted-types 'none'" }, async (tab) => {
     await basicFlow(tab);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 
-const bundle = readFileSync(new URL('../../../regions/web/likewise.js', import.meta.url), 'base64');
+const bundle = readFileSync(new URL('../../../regions/web/likewise.mjs', import.meta.url), 'base64');
 const { Client } = await import(`data:text/javascript;base64,${bundle}`);
 Error.stackTraceLimit = 0; // each stack frame would contain the whole data: URL
 

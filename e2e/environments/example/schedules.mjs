@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 
-const bundle = readFileSync(new URL('../../../regions/web/likewise.js', import.meta.url), 'base64');
+const bundle = readFileSync(new URL('../../../regions/web/likewise.mjs', import.meta.url), 'base64');
 const { Client } = await import(`data:text/javascript;base64,${bundle}`);
 const fault = process.argv[2];
 const schedules = 1000;
