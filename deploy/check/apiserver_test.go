@@ -33,7 +33,7 @@ func TestKubernetesAPIServerAcceptsGuideAndOverlays(t *testing.T) {
 	}
 	run(t, nil, "kubectl", "wait", "--for=condition=established", "--timeout=5m", "--all", "crd")
 
-	blocks := regexp.MustCompile("(?s)```sh\n(kubectl create namespace.*?|\\(\n.*?)```").FindAllSubmatch(readFile(t, "../docs/kubernetes.md"), -1)
+	blocks := regexp.MustCompile("(?s)```sh\n(kubectl create namespace.*?|\\(\n.*?)```").FindAllSubmatch(readFile(t, "../docs/containers.md"), -1)
 	require.Len(t, blocks, 2)
 	// The namespaces warn about a pod template that violates the Pod Security Standard "restricted".
 	dryRun := []string{"apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--filename=-"}

@@ -88,7 +88,7 @@ func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 		return err == nil
 	})
 
-	guide := regexp.MustCompile("(?s)```sh\n(TOKEN=.*?)```").FindSubmatch(readFile(t, "../docs/compose.md"))[1]
+	guide := regexp.MustCompile("(?s)```sh\n(TOKEN=.*?)```").FindSubmatch(readFile(t, "../docs/containers.md"))[1]
 	output, err := shell(strings.ReplaceAll(string(guide), "docker compose exec -T likewise ", ""))
 	require.NoError(t, err, output)
 	require.Regexp(t, `"likes": ?"1"`, output)

@@ -1,4 +1,4 @@
-# One Likewise node and its PostgreSQL. ../docs/compose.md explains this file.
+# One Likewise node and its PostgreSQL. ../docs/containers.md explains this file.
 #
 #   ./prepare && docker compose up --build --wait
 name: likewise

@@ -19,7 +19,7 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	blocks, backup := append(guideBlocks(t, "import.md"), guideBlocks(t, "moderation.md")...), guideBlocks(t, "backup.md")
 	require.Len(t, blocks, 3)
 	importTable, topVideos, erase, backUp, restore := blocks[0], blocks[1], blocks[2], backup[0], backup[1]+backup[3]
-	upgrade := guideBlocks(t, "database-roles.md")[0]
+	upgrade := guideBlocks(t, "postgresql.md")[0]
 
 	superuser := startPostgres(t, "").URL(databaseName)
 	storagetest.Exec(t, storagetest.Conn(t, superuser),

@@ -20,8 +20,7 @@ import (
 	"likewise/storage/transfer"
 )
 
-// An import takes two round trips for each transaction, and runs one transaction at a time in each region. If these
-// numbers change, update deploy/docs/cockroachdb.md.
+// An import takes two round trips for each transaction, and runs one transaction at a time in each region.
 func TestCockroachImportWritesOneSlotOfARegionAtATime(t *testing.T) { // R42, R58
 	t.Parallel()
 	e, network := onCockroach(t), wan.New(wan.Uniform(150*time.Millisecond))

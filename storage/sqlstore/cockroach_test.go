@@ -133,7 +133,7 @@ func TestCockroachRestoreChangesIdentity(t *testing.T) {
 	}))
 }
 
-// If a node's maximum number of connections changes, update deploy/docs/databases.md.
+// If a node's maximum number of connections changes, update deploy/docs/cockroachdb.md.
 func TestCockroachMaxConnectionsPerNode(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 215, sqlstore.Connections(storagetest.Open(t, onCockroach(t).url)))

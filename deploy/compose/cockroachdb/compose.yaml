@@ -4,7 +4,7 @@
 #
 #   ./prepare && docker compose up --build --detach
 #
-# ../../docs/compose.md describes this setup, and which parts of it are untested.
+# ../../docs/containers.md describes this setup, which has not been run.
 name: likewise-cockroachdb
 
 x-cockroach: &cockroach

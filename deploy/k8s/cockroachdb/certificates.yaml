@@ -1,5 +1,5 @@
 # The database has its own CA, so a database certificate cannot make its holder a peer of Likewise's nodes.
-# Likewise reloads a renewed certificate. CockroachDB needs SIGHUP: see ../../docs/tls.md.
+# Likewise reloads a renewed certificate. CockroachDB needs SIGHUP: see ../../docs/containers.md.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

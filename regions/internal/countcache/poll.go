@@ -15,7 +15,7 @@ const (
 	// maxPollChanges limits the changes that one poll reads. After a longer backlog, all entries are loaded again.
 	maxPollChanges = 10_000
 	// maxChangeRate is the number of changes per second above which polls only count the changes, and entries expire.
-	// Polls read the changes again below half of that rate. deploy/docs/count-cache.md has the measurements.
+	// Polls read the changes again below half of that rate. deploy/docs/regions.md has the measurements.
 	maxChangeRate = 5000
 	// rateWindow is the time over which the rate of changes is averaged, so that a short burst does not empty the cache.
 	rateWindow = 2 * time.Second

@@ -26,7 +26,7 @@ const (
 	zoneQuorum      = 2 * time.Millisecond
 )
 
-// The count cache. deploy/docs/count-cache.md has its limits, and the measurements on PostgreSQL.
+// The count cache. deploy/docs/regions.md has its limits, and the measurements on PostgreSQL.
 const (
 	pollInterval     = 250 * time.Millisecond
 	cacheLifetime    = 900 * time.Millisecond // a cached count expires after this time, unless a poll renews it
