@@ -37,7 +37,7 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
 	})
 	sh := newShell(t, superuser, "SERVER_URL="+superuser, "SITE_URL="+admin, "ADMIN_URL="+admin,
-		"LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.Addr())
+		"LIKEWISE_DATABASE_URL="+writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR="+n.OpsAddr(), "LIKEWISE_JWT_SECRET="+testcluster.Secret)
 	runScript := func(script string) string {
 		writeFile(t, sh.dir, "nodes.log", n.log(t))
 		return sh.run(t, script)
