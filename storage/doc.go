@@ -22,7 +22,7 @@
 //	groupcommit, projection, reconcile      batches of writes; jobs that maintain the counts
 //	internal/txn, internal/counts, schema   one transaction; count reads; tables
 //	sqldb                                   connections, statements, SQLSTATEs
-//	internal/pgsession                      session settings and checks for PostgreSQL
+//	internal/pgsession                      pools, sockets, session settings and checks of the server
 //	storage, guard, failurelog              the contract; switches for safety checks; a log for repeated failures
 //
 // Only tests use storagetest, which starts databases, and internal/sqltext.

@@ -228,7 +228,7 @@ func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Con
 		return nil, db.Target.Explain(ctx, err)
 	}
 	if db.pooler.Pooled() {
-		installDialer(cfg, poolOptions{pooler: db.pooler, timeouts: db.Timeouts}, func(string) {}) // sends no cancel requests
+		pgsession.InstallDialer(cfg, pgsession.DialOptions{HandshakeTimeout: db.Timeouts.Ping}, func(string) {}) // sends no cancel requests
 	}
 
 	bounded, cancel := context.WithTimeout(ctx, db.Timeouts.connectAndPing())
@@ -312,7 +312,7 @@ func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
 	}
 
 	cfg.ConnConfig.ConnectTimeout = timeouts.Connect
-	dialer := keepAliveDialer(timeouts.Ping)
+	dialer := pgsession.KeepAliveDialer(timeouts.Ping)
 	cfg.ConnConfig.DialFunc = dialer.DialContext
 	return cfg, nil
 }
@@ -359,7 +359,8 @@ func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 		return err
 	}
 
-	installDialer(cfg, o, rememberHost)
+	dial := pgsession.DialOptions{HandshakeTimeout: o.timeouts.Ping, AllowCancel: !o.writes && !o.pooler.Pooled(), Logins: o.logins}
+	pgsession.InstallDialer(cfg, dial, rememberHost)
 	return nil
 }
 
@@ -376,7 +377,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgsession.Pool, 
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
-	cfg.PrepareConn = neverTimedOut
+	cfg.PrepareConn = pgsession.NeverTimedOut
 	cfg.ShouldPing = o.shouldPing
 	cfg.PingTimeout = o.timeouts.Ping
 	cfg.MaxConnLifetime = connLifetime

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage/guard"
+	"likewise/storage/internal/pgsession"
 )
 
 // postgreSQL returns the PostgreSQL dialect. Everything specific to PostgreSQL belongs in
@@ -41,9 +42,6 @@ func scanTimestamp(row pgx.Row) (t time.Time, err error) {
 	return t, err
 }
 
-// tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
-const tcpUserTimeout = 3 * time.Second
-
 func postgresSettings(kind PoolKind, t Timeouts) map[string]string {
 	if kind == PoolWrite && !guard.SessionLimits {
 		return map[string]string{"application_name": string(kind)}
@@ -64,7 +62,7 @@ func postgresSettings(kind PoolKind, t Timeouts) map[string]string {
 // the client's locks. Unlike the idle transaction timeout, these settings also work in the middle of a
 // pipeline.
 func withKeepAlive(settings map[string]string) map[string]string {
-	settings["tcp_user_timeout"] = milliseconds(tcpUserTimeout)
+	settings["tcp_user_timeout"] = milliseconds(pgsession.TCPUserTimeout)
 	settings["tcp_keepalives_idle"] = "1"
 	settings["tcp_keepalives_interval"] = "1"
 	settings["tcp_keepalives_count"] = "2"

@@ -96,3 +96,35 @@ func TestConnectionsSpreadOverGateways(t *testing.T) {
 		})
 	}
 }
+
+// R57
+func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
+	t.Setenv("PGSSLMODE", "")
+	for _, text := range []string{
+		"postgres://db/x", "postgres://10.0.0.1/x", "postgres://localhost,db/x", "postgres://localhost/x?host=db",
+		"postgres://u:a&sslmode=prefer@db/x",
+		"postgres://db/x?sslmode=", "postgres://db/x?application_name=sslmode", "host=db", "postgres://localhost.example.com/x",
+	} {
+		require.ErrorContains(t, CheckURL(text), "add sslmode=verify-full", text)
+	}
+	for _, text := range []string{
+		"postgres://localhost/x", "postgres://127.0.0.2/x", "postgres://[::1]/x", "postgres:///x?host=/run/postgresql",
+		"postgres://db/x?sslmode=verify-full", "postgres://db/x?sslmode=disable", "postgres://db/x?sslmode=prefer", "host=db sslmode = 'prefer'",
+	} {
+		require.NoError(t, CheckURL(text), text)
+	}
+	t.Setenv("PGSSLMODE", "require")
+	require.NoError(t, CheckURL("postgres://db/x"))
+}
+
+func TestCheckURLNamesMissingCertificateFile(t *testing.T) {
+	t.Parallel()
+	for text, parameter := range map[string]string{
+		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=/missing/ca.pem":   "sslrootcert",
+		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=%2Fmissing%2Fca":   "sslrootcert",
+		"host=db password=secret sslmode=verify-full sslrootcert = '/missing/a b'":   "sslrootcert",
+		"postgres://u:secret@db/d?sslmode=require&sslcert=/missing/c&sslkey=/none/k": "sslkey",
+	} {
+		require.EqualError(t, CheckURL(text), "cannot read the file of "+parameter+": no such file or directory")
+	}
+}

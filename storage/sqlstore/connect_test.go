@@ -276,26 +276,6 @@ func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 	require.NoError(t, sqlstore.Config{URL: "host=/run/postgresql user=ann dbname=likewise"}.Validate())
 }
 
-// R57
-func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
-	t.Setenv("PGSSLMODE", "")
-	for _, text := range []string{
-		"postgres://db/x", "postgres://10.0.0.1/x", "postgres://localhost,db/x", "postgres://localhost/x?host=db",
-		"postgres://u:a&sslmode=prefer@db/x",
-		"postgres://db/x?sslmode=", "postgres://db/x?application_name=sslmode", "host=db", "postgres://localhost.example.com/x",
-	} {
-		require.ErrorContains(t, sqldb.CheckURL(text), "add sslmode=verify-full", text)
-	}
-	for _, text := range []string{
-		"postgres://localhost/x", "postgres://127.0.0.2/x", "postgres://[::1]/x", "postgres:///x?host=/run/postgresql",
-		"postgres://db/x?sslmode=verify-full", "postgres://db/x?sslmode=disable", "postgres://db/x?sslmode=prefer", "host=db sslmode = 'prefer'",
-	} {
-		require.NoError(t, sqldb.CheckURL(text), text)
-	}
-	t.Setenv("PGSSLMODE", "require")
-	require.NoError(t, sqldb.CheckURL("postgres://db/x"))
-}
-
 // R47
 func TestOpenRefusesPostgreSQLOlderThan12(t *testing.T) {
 	t.Parallel()
@@ -307,16 +287,4 @@ func TestOpenRefusesPostgreSQLOlderThan12(t *testing.T) {
 	require.NoError(t, err)
 	_, err = sqlstore.Open(t.Context(), storagetest.Config(text))
 	require.ErrorContains(t, err, "PostgreSQL 11 is too old: upgrade to 12 or newer")
-}
-
-func TestCheckURLNamesMissingCertificateFile(t *testing.T) {
-	t.Parallel()
-	for text, parameter := range map[string]string{
-		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=/missing/ca.pem":   "sslrootcert",
-		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=%2Fmissing%2Fca":   "sslrootcert",
-		"host=db password=secret sslmode=verify-full sslrootcert = '/missing/a b'":   "sslrootcert",
-		"postgres://u:secret@db/d?sslmode=require&sslcert=/missing/c&sslkey=/none/k": "sslkey",
-	} {
-		require.EqualError(t, sqldb.CheckURL(text), "cannot read the file of "+parameter+": no such file or directory")
-	}
 }

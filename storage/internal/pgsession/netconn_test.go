@@ -1,4 +1,4 @@
-package sqldb
+package pgsession
 
 import (
 	"context"
@@ -64,7 +64,7 @@ func TestWriteConnectionSendsNoCancelRequest(t *testing.T) {
 func TestCancelAfterConnectTimeoutBypassesLoginLimit(t *testing.T) {
 	t.Parallel()
 	logins := make(chan struct{}, 1)
-	w := &netDialer{connectTimeout: DefaultTimeouts().Connect, allowCancel: true, logins: logins}
+	w := &netDialer{connectTimeout: 3 * time.Second, allowCancel: true, logins: logins}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // the timeout that pgx uses for a cancel request
 	defer cancel()
 	conn, err := w.dial(ctx, "tcp", unresponsiveServer(t))
@@ -87,7 +87,7 @@ func TestConcurrentLoginsAreLimited(t *testing.T) {
 	defer cancel()
 	_, err = w.dial(ctx, "tcp", addr)
 	require.ErrorIs(t, err, errLoginWait)
-	require.True(t, isNetworkError(err))
+	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NoError(t, first.Close(), "close before the login completes")
 	_ = first.Close()
 	second, err := w.dial(t.Context(), "tcp", addr)

@@ -1,4 +1,4 @@
-package sqldb
+package pgsession
 
 import (
 	"syscall"
@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout makes a socket fail if sent data stays unacknowledged for tcpUserTimeout.
+// setUserTimeout makes a socket fail if sent data stays unacknowledged for TCPUserTimeout.
 func setUserTimeout(_, _ string, raw syscall.RawConn) error {
 	return raw.Control(func(fd uintptr) {
 		// The call fails on a non-TCP socket, which does not need the option.
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(tcpUserTimeout.Milliseconds()))
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(TCPUserTimeout.Milliseconds()))
 	})
 }

@@ -1,4 +1,4 @@
-package sqldb
+package pgsession
 
 import (
 	"context"
@@ -22,11 +22,13 @@ const (
 	keepAliveIdle = 3 * time.Second
 	// closeTimeout bounds the cleanup of a connection that has timed out.
 	closeTimeout = 500 * time.Millisecond
+	// TCPUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
+	TCPUserTimeout = 3 * time.Second
 )
 
-// keepAliveDialer returns a dialer whose TCP handshake must end within timeout. A longer wait means
+// KeepAliveDialer returns a dialer whose TCP handshake must end within timeout. A longer wait means
 // that the host is down or a packet was lost, so dialing again is better.
-func keepAliveDialer(timeout time.Duration) net.Dialer {
+func KeepAliveDialer(timeout time.Duration) net.Dialer {
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveIdle / 3, Count: 3}
 	return net.Dialer{Timeout: timeout, KeepAliveConfig: keepAlive, Control: setUserTimeout}
 }
@@ -60,19 +62,26 @@ var errNoCancel = errors.New("cancel request not sent: the statement may be wait
 // errLoginWait means that a new connection timed out while it waited for other logins to finish.
 var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
 
-// installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
+// DialOptions configures the network connections of one database connection.
+type DialOptions struct {
+	HandshakeTimeout time.Duration // of the TCP handshake with one host
+	AllowCancel      bool          // statements may be cancelled
+	Logins           chan struct{} // a semaphore that limits concurrent logins; nil: no limit
+}
+
+// InstallDialer gives cfg its own netDialer. After a successful login, it calls onConnect
 // with the host's name and port.
 //
 // Concurrent logins are limited. When a database recovers, every pool of every node would
 // otherwise log in at once. Each login costs the server a process and a password check, so
 // on a busy server all logins would time out and start again.
-func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort string)) {
+func InstallDialer(cfg *pgx.ConnConfig, o DialOptions, onConnect func(hostPort string)) {
 	d := &netDialer{
-		dialer:         keepAliveDialer(o.timeouts.Ping),
-		connectTimeout: o.timeouts.Connect,
-		allowCancel:    !o.writes && !o.pooler.Pooled(),
+		dialer:         KeepAliveDialer(o.HandshakeTimeout),
+		connectTimeout: cfg.ConnectTimeout,
+		allowCancel:    o.AllowCancel,
 		hostnames:      make(map[string]string),
-		logins:         o.logins,
+		logins:         o.Logins,
 	}
 
 	lookUp := cfg.LookupFunc
@@ -108,9 +117,9 @@ func releaseLogin(conn net.Conn) {
 	}
 }
 
-// neverTimedOut reports whether a pool may reuse conn. pgx can keep a connection open after a cancelled call has
+// NeverTimedOut reports whether a pool may reuse conn. pgx can keep a connection open after a cancelled call has
 // interrupted a read. But a netConn expires soon after such a timeout, and would fail another caller's statement.
-func neverTimedOut(_ context.Context, conn *pgx.Conn) (bool, error) {
+func NeverTimedOut(_ context.Context, conn *pgx.Conn) (bool, error) {
 	wrapped, ok := belowTLS(conn.PgConn().Conn()).(*netConn)
 	if !ok {
 		return true, nil

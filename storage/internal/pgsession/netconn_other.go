@@ -1,6 +1,6 @@
 //go:build !linux
 
-package sqldb
+package pgsession
 
 import "syscall"
 
