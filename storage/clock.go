@@ -59,12 +59,7 @@ func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	older := c.older.at(now)
-	newer := c.newer.at(now)
-	if older.After(newer) {
-		return older
-	}
-	return newer
+	return Later(c.newer.at(now), c.older.at(now))
 }
 
 // Later returns the later of two times.

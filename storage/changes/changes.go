@@ -23,8 +23,8 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// concurrentPages limits concurrent reads of the change log. They share a pool of four connections with the
-// background jobs, so two connections stay free for these jobs.
+// concurrentPages limits concurrent reads of the change log. The reads share a small pool of connections with the
+// background jobs, and must not crowd these jobs out.
 const concurrentPages = 2
 
 var errBadRequest = errors.New("want a page size of at least 256, and a range of slots within 0 to 255")

@@ -67,7 +67,7 @@ type hashKey string
 
 func readKey(ctx context.Context, db *sqldb.DB) (key hashKey, now time.Time, err error) {
 	err = db.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-		tx.Queue("erasure_read_key").QueryRow(func(row pgx.Row) error { return row.Scan(&key, &now) })
+		tx.Queue("erasure_read_key").QueryRow(sqldb.ScanRow(&key, &now))
 		return nil
 	})
 	return key, now, err
@@ -155,8 +155,7 @@ func Restart(ctx context.Context, db *sqldb.DB, user storage.UserID) error {
 // holds no data of the receipt's user. The erasure is then stored as complete. Its row is still needed, because it
 // keeps imports from bringing the erased reactions back.
 func requestAgain(ctx context.Context, db *sqldb.DB, receipt Receipt, user storage.UserID) error {
-	_, err := readRecords(ctx, db, "erasure_request", receipt.hash, user, receipt.Cutoff)
-	return err
+	return db.Exec(ctx, "erasure_request", receipt.hash, user, receipt.Cutoff)
 }
 
 // Progress returns how many of the given erasures are incomplete. If all are complete, last is the Result with the

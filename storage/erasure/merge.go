@@ -27,8 +27,7 @@ func RecordMerge(ctx context.Context, db *sqldb.DB, oldID, newID storage.UserID)
 	}
 
 	sealed := key.sealer(newID).Seal(nil, nil, []byte(oldID), nil) //nolint:gosec // the cipher chooses a random nonce
-	_, err = readRecords(ctx, db, "erasure_insert_merge", key.hash(newID), key.hash(oldID), sealed)
-	return err
+	return db.Exec(ctx, "erasure_insert_merge", key.hash(newID), key.hash(oldID), sealed)
 }
 
 // sealer returns the cipher for the ids that were merged into newID. The stored hash of newID does not reveal its key.

@@ -120,7 +120,10 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(sqlstore.L
 	scan := func(statement string, position func(row) any) error {
 		return sqlstore.WalkPages(func(after row) ([]row, error) {
 			return sqldb.Collect(ctx, store.DB.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
-		}, func(r row) error { visit(sqlstore.ListEntry{User: r.User}); return nil })
+		}, func(r row) error {
+			visit(sqlstore.ListEntry{User: r.User})
+			return nil
+		})
 	}
 
 	if err := scan("erasure_scan_changes", func(r row) any { return r.Offset }); err != nil {
@@ -130,5 +133,8 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(sqlstore.L
 		return err
 	}
 	return sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) },
-		func(e sqlstore.ListEntry) error { visit(e); return nil })
+		func(e sqlstore.ListEntry) error {
+			visit(e)
+			return nil
+		})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/cockroach-go/v2/crdb"
-	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
 	"likewise/storage"
@@ -305,8 +304,7 @@ func (c *Committer) nextRetry(previous *retryState, b *batch, failure *txn.Error
 		retry.failures += previous.failures
 	}
 
-	pgErr, _ := errors.AsType[*pgconn.PgError](failure.Err)
-	statementTimedOut := pgErr != nil && pgErr.Code == "57014"
+	statementTimedOut := sqldb.SQLState(failure.Err) == "57014"
 
 	wait := sqldb.BackoffAfter(retry.failures)
 	switch {

@@ -121,7 +121,7 @@ func (c Clears) Remove(ctx context.Context, current Clear, selection Selection, 
 	}
 
 	// Only a clear that finds a reaction is stored. Otherwise its description could store an erased user's id again.
-	if _, err := sqldb.Collect(ctx, c.Store.DB.Transact, pgx.RowTo[int], "clear_insert", current.Start, current.Description); err != nil {
+	if err := c.Store.DB.Exec(ctx, "clear_insert", current.Start, current.Description); err != nil {
 		return step, err
 	}
 

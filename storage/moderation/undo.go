@@ -95,7 +95,7 @@ func (c Clears) restore(ctx context.Context, start time.Time, records []sqlstore
 		}
 	}
 
-	_, err = sqldb.Collect(ctx, c.Store.DB.Transact, pgx.RowTo[int], "clear_delete_records",
+	err = c.Store.DB.Exec(ctx, "clear_delete_records",
 		slices.Repeat([]time.Time{start}, len(handled)),
 		sqldb.Column(handled, func(e sqlstore.ListEntry) storage.UserID { return e.User }),
 		sqldb.Column(handled, func(e sqlstore.ListEntry) storage.VideoID { return e.Video }),

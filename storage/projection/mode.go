@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
 	"likewise/storage/internal/txn"
@@ -115,14 +114,8 @@ func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mo
 func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mode) error {
 	b := backlog{Slot: slot}
 	var isAsync bool
-	tx.Queue("lock_heads", []storage.Slot{slot}).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync, nil) })
-	tx.Queue("projection_try_cursor", slot).QueryRow(func(row pgx.Row) error {
-		err := row.Scan(&b.Cursor)
-		if errors.Is(err, pgx.ErrNoRows) {
-			return nil
-		}
-		return err
-	})
+	tx.Queue("lock_heads", []storage.Slot{slot}).QueryRow(sqldb.ScanRow(nil, &b.Head, &isAsync, nil))
+	tx.Queue("projection_try_cursor", slot).Query(sqldb.ScanInto(new(int), &b.Cursor))
 	if err := tx.Flush(ctx); err != nil || isAsync == (mode == Async) {
 		return err
 	}

@@ -124,7 +124,7 @@ func (j *Job) checkAll(ctx context.Context) error {
 	for slices.Contains(j.slots(), 0) {
 		var last storage.VideoID
 		err := store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-			tx.Queue("reconcile_read_position").QueryRow(func(row pgx.Row) error { return row.Scan(&last) })
+			tx.Queue("reconcile_read_position").QueryRow(sqldb.ScanRow(&last))
 			return nil
 		})
 		if err != nil {
@@ -142,10 +142,7 @@ func (j *Job) checkAll(ctx context.Context) error {
 			last = video
 		}
 
-		err = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-			tx.Queue("reconcile_save_position", last)
-			return nil
-		})
+		err = store.Exec(ctx, "reconcile_save_position", last)
 		if err != nil || len(videos) == 0 {
 			return err
 		}

@@ -157,7 +157,8 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 	m.pace = nil // with a rate limit, the recount might never catch up with the change log
 	for done := false; !done; {
 		err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) (err error) {
-			if done, err = m.followLog(ctx, tx, counted); err != nil || !done {
+			done, err = m.followLog(ctx, tx, counted)
+			if err != nil || !done {
 				return err
 			}
 			return m.readStored(ctx, tx)
@@ -231,7 +232,7 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 // restored, because a recount would then miss reactions and a repair would store a wrong count.
 func checkSource(ctx context.Context, tx *sqldb.Tx) error {
 	var problem string
-	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })
+	tx.Queue("reconcile_check_source").QueryRow(sqldb.ScanRow(&problem))
 	if err := tx.Flush(ctx); err != nil || problem == "" || !guard.RepairSource {
 		return err
 	}

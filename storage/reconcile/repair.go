@@ -2,12 +2,10 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"likewise/storage"
 	"likewise/storage/guard"
@@ -35,12 +33,12 @@ func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Repor
 			return report, nil
 		}
 
-		refusal, refused := errors.AsType[*pgconn.PgError](err)
-		if refused && attempt > 2 && (refusal.Code == "23514" || refusal.Code == "22P02") { // a shard would become negative, or is missing
+		state := sqldb.SQLState(err)
+		if attempt > 2 && (state == "23514" || state == "22P02") { // a shard would become negative, or is missing
 			_ = r.repair(ctx, report.increases()) // if this repair fails, the next recount finds the wrong counts again
 		}
 
-		retryable := refused && refusal.Code != "42501" && attempt < repairAttempts // 42501 is insufficient_privilege
+		retryable := state != "" && state != "42501" && attempt < repairAttempts // 42501 is insufficient_privilege
 		if !retryable || !storage.Sleep(ctx, time.Duration(attempt)*retryPause) {
 			return report, fmt.Errorf("repair %q: %w", video, err)
 		}

@@ -310,7 +310,7 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, h
 		if t.isLog {
 			var end int64
 			tx.Queue("retention_find_batch_end", slot, b.FirstOffset, min(b.EndOffset, head), b.Until, t.batch).
-				QueryRow(func(row pgx.Row) error { return row.Scan(&end) })
+				QueryRow(sqldb.ScanRow(&end))
 			if err := tx.Flush(ctx); err != nil {
 				return err
 			}
@@ -320,7 +320,7 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, h
 		if t.locksHead { // block the slot's writes, so that no row vanishes between a write's read and its update
 			tx.Queue("lock_heads", []storage.Slot{slot})
 		}
-		tx.Queue("retention_delete_"+t.name, args...).QueryRow(func(row pgx.Row) error { return row.Scan(&n) })
+		tx.Queue("retention_delete_"+t.name, args...).QueryRow(sqldb.ScanRow(&n))
 		return nil
 	})
 	if err != nil {

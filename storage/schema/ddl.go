@@ -62,13 +62,10 @@ func (d ddlData) ID() string {
 func (d ddlData) Homes(slot string) string {
 	var when strings.Builder
 	for end, last := range d.homes.Ranges() {
-		if last && end.First > 0 {
-			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
-			continue
+		if !last || end.First == 0 { // a CASE needs at least one WHEN
+			fmt.Fprintf(&when, " WHEN %s <= %d THEN %s", slot, end.Last, sqldb.Literal(end.Region))
 		}
-
-		fmt.Fprintf(&when, " WHEN %s <= %d THEN %s", slot, end.Last, sqldb.Literal(end.Region))
-		if last { // the only range; a CASE without ELSE could be NULL
+		if last { // a CASE without ELSE could be NULL
 			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
 		}
 	}

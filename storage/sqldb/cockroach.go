@@ -55,10 +55,7 @@ func scanCommitTimestamp(row pgx.Row) (time.Time, error) {
 	if err := row.Scan(&text); err != nil {
 		return time.Time{}, err
 	}
-	return parseHLC(text)
-}
 
-func parseHLC(text string) (time.Time, error) {
 	wall, _, _ := strings.Cut(text, ".")
 	nanos, err := strconv.ParseInt(wall, 10, 64)
 	if err != nil {

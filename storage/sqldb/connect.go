@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 	"go.uber.org/zap"
 
 	"likewise/storage/internal/pgsession"
@@ -47,7 +47,7 @@ const (
 	ReasonReadOnly
 )
 
-// description explains the reason to an operator, in words that complete the sentence "the database at <address> …".
+// description explains the reason to an operator.
 func (r ConnectReason) description() string {
 	switch r {
 	case ReasonUnreachable:
@@ -232,10 +232,6 @@ func (t Target) requiresTLS() bool {
 	return t.Config.TLSConfig != nil && !slices.ContainsFunc(t.Config.Fallbacks, isPlaintext)
 }
 
-// sslRequest is the code of the SSLRequest message. It follows the message's length, in
-// place of a protocol version.
-const sslRequest = 80877103
-
 // refusesTLS reports whether the server rejects an SSLRequest. It sends its own request,
 // because the driver has no error type for this rejection.
 func (t Target) refusesTLS(ctx context.Context) bool {
@@ -254,8 +250,9 @@ func (t Target) refusesTLS(ctx context.Context) bool {
 		return false
 	}
 
-	message := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 8), sslRequest)
-	if _, err := conn.Write(message); err != nil {
+	client := pgproto3.NewFrontend(conn, conn)
+	client.Send(&pgproto3.SSLRequest{})
+	if err := client.Flush(); err != nil {
 		return false
 	}
 

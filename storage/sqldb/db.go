@@ -69,9 +69,6 @@ const (
 	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
 	// overload a recovering server.
 	maxConcurrentLogins = 4
-	// snapshotInterval is how often a node measures the age of PostgreSQL's oldest open snapshot. An old snapshot
-	// blocks vacuum and so slows writes, but only after minutes, so frequent checks are unnecessary.
-	snapshotInterval = 5 * time.Second
 	// connLifetime is the age at which a pool replaces a connection. Connections thus spread to new
 	// CockroachDB nodes, and close before a draining node terminates them.
 	connLifetime = 5 * time.Minute
@@ -201,7 +198,7 @@ func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 	db.Loops = append(db.Loops, db.Heartbeat.run)
 
 	if d.Name == PostgreSQL {
-		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, snapshotInterval, db.Heartbeat.Idle, cfg.Registerer).Run)
+		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, db.Heartbeat.Idle, cfg.Registerer).Run)
 	} else {
 		_, _ = db.readTableID(ctx, db.Writes) // fails before the first migration; the heartbeat tries again
 	}
@@ -211,6 +208,9 @@ func (db *DB) addLoops(ctx context.Context, d *Traits, cfg Config) {
 			sql:     db.SQL,
 			log:     cfg.Log,
 			timeout: cfg.Timeouts.Placement,
+			failures: failurelog.New(cfg.Log,
+				"cannot read which region stores each slot: writes continue, but may be slower until a retry succeeds",
+				"reading which region stores each slot works again"),
 			read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
 				return scanPlacement(db.Reads.Query(ctx, db.SQL.Text(ReadPlacement)))
 			},

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // Catalog has the text of every statement, in the database's dialect. It is
@@ -146,15 +147,7 @@ type placementLoader struct {
 	log     *zap.Logger
 	timeout time.Duration // of one read
 
-	failing atomic.Bool // the last read failed, and the failure was logged
-}
-
-// logFirstFailure logs a failed read, unless the previous read also failed.
-func (p *placementLoader) logFirstFailure(err error) {
-	wasFailing := p.failing.Swap(err != nil)
-	if err != nil && !wasFailing {
-		p.log.Warn("cannot read which region stores each slot: writes continue, but may be slower until a retry succeeds", zap.Error(err))
-	}
+	failures *failurelog.Log
 }
 
 // load reads which region stores each slot, and renders the SQL statements for each region. placed is true if write
@@ -209,7 +202,7 @@ func (p *placementLoader) reload(ctx context.Context) {
 			return placed, backoff.Permanent(err)
 		}
 
-		p.logFirstFailure(err)
+		p.failures.Record(err)
 		return false, storage.ErrStaleMap
 	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
 }
@@ -226,7 +219,7 @@ func (db *DB) LoadPlacement(ctx context.Context) {
 		return
 	}
 
-	db.placementLoader.logFirstFailure(err)
+	db.placementLoader.failures.Record(err)
 	if err != nil {
 		db.SQL.signalStale()
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/storage"
+	"likewise/storage/failurelog"
 )
 
 // scriptedPlacement is a fake database that returns the placement number or error set by the test.
@@ -49,16 +49,9 @@ func withPlacementLoader(t *testing.T, db *scriptedPlacement, test func(t *testi
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := &placementLoader{sql: newTestCatalog(t, cockroachDB()), read: db.read, timeout: time.Second, log: zap.NewNop()}
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			p.run(ctx)
-		}()
-		defer func() {
-			stop()
-			<-ended
-		}()
+		p.failures = failurelog.New(p.log, "", "")
+		go p.run(t.Context())
+
 		test(t, p)
 	})
 }
@@ -106,20 +99,6 @@ func TestPlacementReloadStopsWithoutTable(t *testing.T) {
 		elapse(time.Hour)
 		require.LessOrEqual(t, db.readCount(), 2)
 	})
-}
-
-func TestPlacementLoadFailureIsLoggedOnce(t *testing.T) {
-	t.Parallel()
-	core, logs := observer.New(zap.WarnLevel)
-	p := &placementLoader{log: zap.New(core)}
-	unreachable := errors.New("no route to the database")
-	for range 3 {
-		p.logFirstFailure(unreachable)
-	}
-	require.Equal(t, 1, logs.Len())
-	p.logFirstFailure(nil)
-	p.logFirstFailure(unreachable)
-	require.Equal(t, 2, logs.Len())
 }
 
 // homesOf divides the slots into equal consecutive ranges, one per given region.

@@ -36,6 +36,14 @@ func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) err
 	return db.transact(ctx, db.Reads, db.SQL.Traits.Begin, do)
 }
 
+// Exec runs one statement in a transaction of its own, and discards the statement's rows.
+func (db *DB) Exec(ctx context.Context, name string, args ...any) error {
+	return db.Transact(ctx, func(_ context.Context, tx *Tx) error {
+		tx.Queue(name, args...)
+		return nil
+	})
+}
+
 func (db *DB) transact(ctx context.Context, pool *pgsession.Pool, begin string, do func(context.Context, *Tx) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
@@ -50,7 +58,7 @@ func (db *DB) transact(ctx context.Context, pool *pgsession.Pool, begin string, 
 	tx.Batch.Queue(begin)
 	db.Primary.Queue(tx.Batch, &tx.identity)
 	if db.Dialect() == CockroachDB && pool == db.Admin { // only Transact and Snapshot offer Tx.Identity
-		tx.Queue("read_identity").QueryRow(func(row pgx.Row) error { return row.Scan(&tx.identity) })
+		tx.Queue("read_identity").QueryRow(ScanRow(&tx.identity))
 	}
 
 	if err := do(ctx, tx); err != nil {
@@ -138,4 +146,9 @@ func Column[R, F any](rows []R, field func(R) F) []F {
 		values[i] = field(r)
 	}
 	return values
+}
+
+// ScanRow returns a callback that scans a statement's only row into targets. A missing row is an error.
+func ScanRow(targets ...any) func(pgx.Row) error {
+	return func(row pgx.Row) error { return row.Scan(targets...) }
 }

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -150,14 +149,11 @@ func (l *lastPrimary) tryFirst(cfg *pgx.ConnConfig) {
 	}
 
 	groups := hosts(cfg)
-	if i := slices.IndexFunc(groups, func(g []*pgconn.FallbackConfig) bool { return hostPort(g[0].Host, g[0].Port) == *last }); i > 0 {
+	isLast := func(g []*pgconn.FallbackConfig) bool { return joinHostPort(g[0].Host, g[0].Port) == *last }
+	if i := slices.IndexFunc(groups, isLast); i > 0 {
 		setHostOrder(cfg, slices.Concat(groups[i:i+1], groups[:i], groups[i+1:]))
 	}
 }
 
 // remember records the host of a successful connection.
 func (l *lastPrimary) remember(host string) { l.host.Store(&host) }
-
-func hostPort(host string, port uint16) string {
-	return net.JoinHostPort(host, strconv.Itoa(int(port)))
-}

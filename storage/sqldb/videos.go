@@ -50,19 +50,12 @@ type videoPage struct {
 // add returns the callback for a scan that reads up to limit rows.
 func (p *videoPage) add(limit int) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
-		var video string
-		tag, err := pgx.ForEachRow(rows, []any{&video}, func() error {
-			p.videos = append(p.videos, storage.VideoID(video))
-			return nil
-		})
-		if err != nil {
-			return err
-		}
+		videos, err := pgx.CollectRows(rows, pgx.RowTo[storage.VideoID])
+		p.videos = append(p.videos, videos...)
 
-		last := storage.VideoID(video)
-		if tag.RowsAffected() == int64(limit) && (p.last == "" || last < p.last) {
-			p.last = last
+		if len(videos) == limit && (p.last == "" || videos[limit-1] < p.last) {
+			p.last = videos[limit-1]
 		}
-		return nil
+		return err
 	}
 }

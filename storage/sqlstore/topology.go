@@ -31,7 +31,7 @@ func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error)
 
 	var incarnation int64
 	batch := &pgx.Batch{}
-	batch.Queue(s.DB.SQL.Text("next_incarnation"), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
+	batch.Queue(s.DB.SQL.Text("next_incarnation"), node).QueryRow(sqldb.ScanRow(&incarnation))
 
 	if err := pgsession.Send(ctx, s.DB.Writes, batch); err != nil {
 		return 0, fmt.Errorf("allocate an incarnation for %q: %w", node, s.DB.AsConnectError(ctx, sqldb.Unavailable(err)))

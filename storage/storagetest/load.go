@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
@@ -140,7 +139,7 @@ func AwaitSnapshot(tb testing.TB, store *sqldb.DB) {
 
 	wait.Until(tb, "snapshots include the last commit", func() (caughtUp bool) {
 		require.NoError(tb, store.Snapshot(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
-			tx.Batch.Queue("SELECT now() > $1::TIMESTAMPTZ", committed).QueryRow(func(row pgx.Row) error { return row.Scan(&caughtUp) })
+			tx.Batch.Queue("SELECT now() > $1::TIMESTAMPTZ", committed).QueryRow(sqldb.ScanRow(&caughtUp))
 			return nil
 		}))
 		return caughtUp

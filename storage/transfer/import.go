@@ -132,7 +132,8 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 		return Summary{}, err
 	}
 
-	if r.superseded, err = TempFile(); err != nil {
+	r.superseded, err = TempFile()
+	if err != nil {
 		return Summary{}, err
 	}
 	defer r.superseded.Close()
@@ -261,7 +262,8 @@ func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() er
 	}
 
 	// An erasure or the sweeper may have run during the writes.
-	if erased, err = r.erasedAmong(ctx, kept); err != nil {
+	erased, err = r.erasedAmong(ctx, kept)
+	if err != nil {
 		return err
 	}
 	return cmp.Or(r.restartErasures(ctx, kept, erased), r.checkTombstones(ctx))
@@ -392,10 +394,7 @@ func splitBy(writes []Write, key func(storage.Slot) storage.Slot) (parts [][]Wri
 // erasedAmong looks up which users in chunk were erased. It returns a predicate: is an imported
 // reaction older than its user's erasure? If so, the import must not keep the reaction.
 func (r *run) erasedAmong(ctx context.Context, chunk []Write) (func(Write) bool, error) {
-	users := make([]storage.UserID, len(chunk))
-	for i, w := range chunk {
-		users[i] = w.Set.User
-	}
+	users := sqldb.Column(chunk, func(w Write) storage.UserID { return w.Set.User })
 
 	cutoffs, err := erasure.Cutoffs(ctx, r.Store.DB, users)
 	return func(w Write) bool { return w.Set.ImportedTime.Before(cutoffs[w.Set.User]) }, err

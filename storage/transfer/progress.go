@@ -43,7 +43,8 @@ func (im Importer) identify(file io.Reader) (string, error) {
 
 // begin stores the start of a new import, or reads the progress of an earlier one.
 func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
-	if r.hash, err = r.identify(file); err != nil {
+	r.hash, err = r.identify(file)
+	if err != nil {
 		return err
 	}
 	r.identity = r.Store.Identity()
@@ -51,9 +52,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
 	var finished bool
 	var now time.Time
 	err = r.Store.DB.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
-		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error {
-			return row.Scan(&r.started, &r.lastLine, &r.deleted, &finished, &now)
-		})
+		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(sqldb.ScanRow(&r.started, &r.lastLine, &r.deleted, &finished, &now))
 		if r.DryRun {
 			return cmp.Or(tx.Flush(ctx), errRollBack)
 		}

@@ -181,7 +181,8 @@ func (f Format) unquotedRecords(in *bufio.Reader) func() (record, error) {
 		r.number, text, err = next()
 		for err == nil && endsInEscape(text) { // MySQL puts a backslash before a value's line ends and delimiters
 			var more string
-			if _, more, err = next(); errors.Is(err, io.EOF) {
+			_, more, err = next()
+			if errors.Is(err, io.EOF) {
 				r.problem = errors.New("the file ends after a backslash")
 				return r, nil
 			}

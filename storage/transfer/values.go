@@ -22,7 +22,8 @@ func (f Format) toSet(text fields, now time.Time) (set storage.Set, err error) {
 	if text[0] == "" {
 		return set, errors.New("user_id: is empty or NULL")
 	}
-	if set.User, ok = encodeUserID(text[0]); !ok {
+	set.User, ok = encodeUserID(text[0])
+	if !ok {
 		return set, errors.New("user_id: want " + storage.UserIDRule)
 	}
 
@@ -31,7 +32,8 @@ func (f Format) toSet(text fields, now time.Time) (set storage.Set, err error) {
 		return set, errors.New("video_id: want " + storage.VideoIDRule)
 	}
 
-	if set.Desired, ok = f.reaction(text[2]); !ok && (len(f.Like) == 0 || len(f.None) > 0) {
+	set.Desired, ok = f.reaction(text[2])
+	if !ok && (len(f.Like) == 0 || len(f.None) > 0) {
 		return set, fmt.Errorf("reaction: want a value that --like, --dislike or --none lists, have %.20q", text[2])
 	}
 
@@ -92,7 +94,8 @@ func (f Format) parseTime(text string, now time.Time) (time.Time, error) {
 		}
 
 		var err error
-		if t, err = time.Parse(layout+"T"+clockLayout(clock), date+"T"+clock); err != nil {
+		t, err = time.Parse(layout+"T"+clockLayout(clock), date+"T"+clock)
+		if err != nil {
 			return t, fmt.Errorf("created_at: want a time such as 2024-05-01T12:00:00Z or 1714564800, have %.40q", text)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"likewise/storage"
 )
 
 // OldestSnapshotSQL returns the oldest backend_xmin of this database's sessions and of standbys. It avoids
@@ -17,26 +19,28 @@ import (
 //go:embed oldest_xmin.sql
 var OldestSnapshotSQL string
 
+// sampleInterval is the time between two measurements. An old snapshot slows writes only after minutes.
+const sampleInterval = 5 * time.Second
+
 // SnapshotWatcher periodically measures the age of PostgreSQL's oldest open snapshot, and exports it as a metric.
 // VACUUM cannot remove row versions that an open snapshot may need. Writes update the same few
 // rows constantly, so old versions pile up and slow the writes.
 type SnapshotWatcher struct {
-	pool     *Pool
-	interval time.Duration
-	idle     func() bool
-	age      prometheus.Gauge
+	pool *Pool
+	idle func() bool
+	age  prometheus.Gauge
 }
 
 // NewSnapshotWatcher returns a SnapshotWatcher and registers its snapshot age metric. pool must connect to the primary.
 // The metric is 0 while idle returns true, because an idle node leaves no dead rows.
-func NewSnapshotWatcher(pool *Pool, interval time.Duration, idle func() bool, registerer prometheus.Registerer) *SnapshotWatcher {
+func NewSnapshotWatcher(pool *Pool, idle func() bool, registerer prometheus.Registerer) *SnapshotWatcher {
 	age := promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
 		Name: "likewise_storage_oldest_snapshot_seconds",
 		Help: "For how long this node has seen the same oldest backend_xmin on the primary. " +
 			"High means that an open transaction keeps dead rows, and writes slow down.",
 	})
 
-	return &SnapshotWatcher{pool: pool, interval: interval, idle: idle, age: age}
+	return &SnapshotWatcher{pool: pool, idle: idle, age: age}
 }
 
 // Run updates the snapshot age metric periodically until ctx ends. A failed query leaves the
@@ -45,13 +49,7 @@ func (w *SnapshotWatcher) Run(ctx context.Context) {
 	var oldest string
 	var since time.Time
 
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(w.interval):
-		}
-
+	for storage.Sleep(ctx, sampleInterval) {
 		if w.idle() {
 			oldest = ""
 			w.age.Set(0)

@@ -18,7 +18,8 @@ func Unnested(sql string) (calls []Unnest) {
 		call := Unnest{Names: strings.Split(found[2], ", ")}
 		for parameter := range strings.SplitSeq(found[1], ", ") {
 			name, kind, _ := strings.Cut(parameter, "::")
-			call.Parameters, call.Types = append(call.Parameters, name), append(call.Types, kind)
+			call.Parameters = append(call.Parameters, name)
+			call.Types = append(call.Types, kind)
 		}
 		calls = append(calls, call)
 	}

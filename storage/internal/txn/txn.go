@@ -326,17 +326,11 @@ func (r *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]sto
 	ctx, cancel := context.WithTimeoutCause(ctx, r.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
 
-	conn, err := r.db.Acquire(ctx, r.db.Writes)
-	if err != nil {
-		return nil, err
-	}
-	defer r.db.Release(ctx, conn)
-
-	texts, _ := r.db.SQL.ForSlots()
 	var free []storage.Slot
 	batch := &pgx.Batch{}
-	batch.Queue(texts["find_free_heads"], slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
-	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
+	batch.Queue(r.db.SQL.Text("find_free_heads"), slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
+
+	if err := pgsession.Send(ctx, r.db.Writes, batch); err != nil {
 		return nil, fmt.Errorf("find unlocked heads: %w", err)
 	}
 	return free, nil
