@@ -3,7 +3,6 @@
 package changes
 
 import (
-	"net/url"
 	"testing"
 	"time"
 
@@ -11,23 +10,13 @@ import (
 
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage"
-	"likewise/storage/schema"
 	"likewise/storage/storagetest"
 )
 
 func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
-	direct, err := url.Parse(storagetest.EmptyURL(t))
-	require.NoError(t, err)
-	server, err := fakecockroach.New(t.Context(), direct.String(), fakecockroach.Options{})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, server.Close())
-		require.Empty(t, server.Refusals())
-	})
-	db := openDatabase(t, server.URL(direct.Path[1:]))
-	require.NoError(t, db.store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	_, url := storagetest.Emulate(t, storagetest.CockroachTablesURL(t), fakecockroach.Options{})
+	db := openDatabase(t, url)
 	db.changeBob(t, 2)
 	page := db.page(t, since(db.now(t).Add(-time.Hour)))
 	db.changeBob(t, 1)

@@ -4,8 +4,6 @@ package sqlstore_test
 
 import (
 	"context"
-	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,7 +11,6 @@ import (
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -32,31 +29,7 @@ type emulated struct {
 // statement, unless the test injected that error.
 func onCockroach(t *testing.T, options ...func(*fakecockroach.Options)) *emulated {
 	t.Helper()
-	return emulate(t, storagetest.Copy(t, "emulated CockroachDB", migrateEmulated), options...)
-}
-
-// migrateEmulated migrates a database through a temporary emulator.
-func migrateEmulated(ctx context.Context, direct string) error {
-	server, err := fakecockroach.New(ctx, direct, fakecockroach.Options{})
-	if err != nil {
-		return err
-	}
-	defer server.Close() //nolint:errcheck // the migration is already committed
-	store, err := sqlstore.Open(ctx, storagetest.Config(emulatorURL(server, direct)))
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	return store.Schema.Migrate(ctx, schema.Spec{Homes: storagetest.Regions()})
-}
-
-// emulatorURL returns the URL that reaches a PostgreSQL database through the emulator.
-func emulatorURL(server *fakecockroach.Server, direct string) string {
-	u, err := url.Parse(direct)
-	if err != nil {
-		return direct
-	}
-	return server.URL(strings.TrimPrefix(u.Path, "/"))
+	return emulate(t, storagetest.CockroachTablesURL(t), options...)
 }
 
 // unmigrated creates an empty database behind the emulator.
@@ -72,13 +45,8 @@ func emulate(t *testing.T, direct string, options ...func(*fakecockroach.Options
 	for _, option := range options {
 		option(&o)
 	}
-	server, err := fakecockroach.New(t.Context(), direct, o)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, server.Close())
-		require.Empty(t, server.Refusals())
-	})
-	return &emulated{Server: server, url: emulatorURL(server, direct), direct: direct}
+	server, url := storagetest.Emulate(t, direct, o)
+	return &emulated{Server: server, url: url, direct: direct}
 }
 
 // open runs a store on the database. It uses few workers, because all tests share one machine.

@@ -138,9 +138,7 @@ func TestCockroachBatchesStayWithinPipeliningLimit(t *testing.T) {
 func TestCockroachGatewayDrainCausesNoErrors(t *testing.T) { // R44
 	t.Parallel()
 	e := onCockroach(t)
-	other, err := fakecockroach.New(t.Context(), e.direct, fakecockroach.Options{})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, other.Close()) })
+	other := emulate(t, e.direct).Server
 	both, err := url.Parse(e.url)
 	require.NoError(t, err)
 	both.Host += "," + other.Addr()

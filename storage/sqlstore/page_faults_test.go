@@ -4,7 +4,6 @@ package sqlstore_test
 
 import (
 	"fmt"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,22 +15,15 @@ import (
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
-	"likewise/storage/schema"
 	"likewise/storage/storagetest"
 )
 
 // R42: with the default pool size and a 150 ms round trip to the database, the store serves 1000 GetWithCounts calls a
 // second. Every eighth user has just reacted, so that user's calls need a second query for fresh counts.
 func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
-	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
-	direct, err := url.Parse(storagetest.EmptyURL(t))
-	require.NoError(t, err)
-	server, err := fakecockroach.New(t.Context(), direct.String(), fakecockroach.Options{})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, server.Close()) })
-	proxy, proxied := startProxy(t, server.URL(direct.Path[1:]))
+	_, url := storagetest.Emulate(t, storagetest.CockroachTablesURL(t), fakecockroach.Options{})
+	proxy, proxied := startProxy(t, url)
 	s := storagetest.Open(t, proxied)
-	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	s.DB.LoadPlacement(t.Context())
 	const users, seconds = 640, 3
 	user := func(i int) storage.UserID { return storage.UserID(fmt.Sprint("user-", i)) }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -88,8 +87,7 @@ func OnCockroachDB() bool {
 // GatewayURL rewrites the URL of a test database so that it connects to the CockroachDB nodes of the given region.
 // It returns any other URL unchanged, such as the URL of a proxy or of a PostgreSQL server.
 func GatewayURL(url, region string) string {
-	address, _, _ := strings.Cut(url, "?")
-	name := address[strings.LastIndexByte(address, '/')+1:]
+	name := databaseName(url)
 	if up, ok := shared.database.(*cockroach.Server); ok && up.URL(name) == url {
 		return up.URLOf(region, name)
 	}

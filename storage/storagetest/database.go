@@ -167,3 +167,9 @@ func HomesOf(regions ...string) (homes storage.SlotRegions) {
 	}
 	return homes
 }
+
+// databaseName returns the name of the database in a URL.
+func databaseName(url string) string {
+	address, _, _ := strings.Cut(url, "?")
+	return address[strings.LastIndexByte(address, '/')+1:]
+}

@@ -54,9 +54,9 @@ type server struct {
 	pg       *postgres.Server // nil on CockroachDB
 	err      error            // why start failed
 
-	prepared prepared      // the template databases that the function Copy has created
-	shared   sharedStandby // used by SharedStandby
-	atExit   exitCleanups  // used by AtExit
+	cockroach cockroachTables // used by CockroachTablesURL
+	shared    sharedStandby   // used by SharedStandby
+	atExit    exitCleanups    // used by AtExit
 }
 
 // database is a PostgreSQL or CockroachDB server.
@@ -152,7 +152,7 @@ func (s *server) stop() error {
 
 	var err error
 	if s.pg != nil {
-		err = errors.Join(s.shared.stop(ctx), s.pg.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
+		err = errors.Join(s.shared.stop(ctx), s.pg.DropDatabase(ctx, s.template))
 	}
 	return errors.Join(err, s.database.Close(ctx))
 }

@@ -2,8 +2,6 @@ package storagetest
 
 import (
 	"context"
-	"net/url"
-	"strings"
 	"sync"
 	"testing"
 
@@ -88,9 +86,5 @@ func (s *sharedStandby) stop(ctx context.Context) error {
 // StandbyURL converts a database's URL on the primary to its URL on a standby.
 func StandbyURL(t testing.TB, standby *postgres.Standby, at string) string {
 	t.Helper()
-	u, err := url.Parse(at)
-	if err != nil {
-		t.Fatalf("parsing the database URL: %v", err)
-	}
-	return standby.URL(strings.TrimPrefix(u.Path, "/"))
+	return standby.URL(databaseName(at))
 }

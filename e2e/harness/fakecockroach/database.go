@@ -1,15 +1,13 @@
 package fakecockroach
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // metadataDDL creates the tables for a database's CockroachDB-specific state. The state is
@@ -32,39 +30,29 @@ func (s *Server) withAdminConn(ctx context.Context, database string, work func(*
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 
-	conn, err := s.acquire(ctx, database)
+	pool, err := s.adminPool(ctx, database)
 	if err != nil {
 		return err
 	}
-
-	err = work(conn)
-	if _, fromServer := errors.AsType[*pgconn.PgError](err); err != nil && !fromServer {
-		_ = conn.Close(ctx) // the connection's state is unknown
-		return err
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.idle[database] = append(s.idle[database], conn)
-	return err
+	return pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error { return work(conn.Conn()) })
 }
 
-func (s *Server) acquire(ctx context.Context, database string) (*pgx.Conn, error) {
+func (s *Server) adminPool(ctx context.Context, database string) (*pgxpool.Pool, error) {
 	s.mu.Lock()
-	if n := len(s.idle[database]); n > 0 {
-		defer s.mu.Unlock()
-		conn := s.idle[database][n-1]
-		s.idle[database] = s.idle[database][:n-1]
-		return conn, nil
-	}
-	s.mu.Unlock()
+	defer s.mu.Unlock()
 
-	cfg, err := pgx.ParseConfig(s.upstream)
+	if pool := s.pools[database]; pool != nil {
+		return pool, nil
+	}
+
+	cfg, err := pgxpool.ParseConfig(s.upstream)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
 	}
-	cfg.Database = database
-	return pgx.ConnectConfig(ctx, cfg)
+
+	cfg.ConnConfig.Database = database
+	s.pools[database], err = pgxpool.NewWithConfig(ctx, cfg)
+	return s.pools[database], err
 }
 
 // ensureMetadata creates a database's metadata tables if they are missing.
@@ -89,98 +77,44 @@ func (s *Server) ensureMetadata(ctx context.Context, database string) error {
 	return err
 }
 
-// regionConfig holds a database's regions and survival goal.
+// regionConfig holds a database's regions.
 type regionConfig struct {
 	primary string
 	regions []string
-	survive string
 }
 
-// databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE.
+// databaseRewrites returns the rewrites for ALTER DATABASE.
 // The emulator runs these statements in Go instead of forwarding them to PostgreSQL.
 func (s *Server) databaseRewrites() []rewrite {
-	run := func(tag string, do func(context.Context, []string) *refusal) rewriteFunc {
+	run := func(do func(context.Context, []string) *refusal) rewriteFunc {
 		return func(st *statement, match []string) *refusal {
-			st.runInGateway(tag, func(ctx context.Context, _ *session) *refusal { return do(ctx, match) })
+			st.runInGateway("ALTER DATABASE", func(ctx context.Context, _ *session) *refusal { return do(ctx, match) })
 			return nil
 		}
 	}
 
 	return []rewrite{
-		whole(`CREATE DATABASE (IF NOT EXISTS )?`+namePattern+`(?: PRIMARY REGION `+namePattern+`)?`+
-			`(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, run("CREATE DATABASE", s.createDatabase)),
-		whole(`ALTER DATABASE `+namePattern+` SET PRIMARY REGION `+namePattern, run("ALTER DATABASE", s.setPrimary)),
-		whole(`ALTER DATABASE `+namePattern+` ADD REGION IF NOT EXISTS `+namePattern, run("ALTER DATABASE", s.addRegion)),
-		whole(`ALTER DATABASE `+namePattern+` SURVIVE (REGION|ZONE) FAILURE`, run("ALTER DATABASE", s.survive)),
+		whole(`ALTER DATABASE `+namePattern+` SET PRIMARY REGION `+namePattern, run(s.setPrimary)),
+		whole(`ALTER DATABASE `+namePattern+` ADD REGION IF NOT EXISTS `+namePattern, run(s.addRegion)),
+		whole(`ALTER DATABASE `+namePattern+` SURVIVE (REGION|ZONE) FAILURE`, run(s.survive)),
 	}
 }
 
-func (s *Server) createDatabase(ctx context.Context, match []string) *refusal {
-	database := identifier(match[2])
-	listed := identifiers(match[4])
-	want := regionConfig{regions: listed, survive: strings.ToLower(match[5])}
-	if match[3] != "" {
-		want.primary = identifier(match[3])
-		if !slices.Contains(listed, want.primary) {
-			want.regions = append([]string{want.primary}, listed...)
-		}
-	}
-	if r := s.checkRegions(want); r != nil {
-		return r
-	}
-
-	err := s.withAdminConn(ctx, maintenanceDatabase, func(conn *pgx.Conn) error {
-		_, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{database}.Sanitize())
-		return err
-	})
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && match[1] != "" {
-		return nil // the existing database stays unchanged
-	}
-
-	if err == nil {
-		err = s.ensureMetadata(ctx, database)
-	}
-	if err == nil && want.primary != "" {
-		err = s.withAdminConn(ctx, database, func(conn *pgx.Conn) error { return want.store(ctx, conn) })
-	}
-	if err != nil {
-		return failure("create database", err)
+// checkRegion refuses a region outside the cluster.
+func (s *Server) checkRegion(region string) *refusal {
+	if !slices.Contains(s.options.Regions, region) {
+		return refuse("42602", "region %q does not exist; valid regions: %s", region, strings.Join(s.options.Regions, ", "))
 	}
 	return nil
 }
 
-// checkRegions refuses a configuration that is invalid or names a region outside the cluster.
-func (s *Server) checkRegions(want regionConfig) *refusal {
-	switch {
-	case want.primary == "" && (len(want.regions) > 0 || want.survive != ""):
-		return refuse("42602", "PRIMARY REGION must be specified")
-	case want.survive == "region" && len(want.regions) < 3:
-		return refuse("42602", "at least 3 regions are required for surviving a region failure")
-	case firstDuplicate(want.regions) != "":
-		return refuse("42602", "region %q defined multiple times", firstDuplicate(want.regions))
-	}
-
-	for _, region := range want.regions {
-		if !slices.Contains(s.options.Regions, region) {
-			return refuse("42602", "region %q does not exist; valid regions: %s", region, strings.Join(s.options.Regions, ", "))
-		}
-	}
-	return nil
-}
-
-// store makes the database of conn multi-region. It creates the enum type crdb_internal_region, and saves the
-// regions and the survival goal in the emulator's metadata tables.
-func (r regionConfig) store(ctx context.Context, conn *pgx.Conn) error {
-	quoted := make([]string, len(r.regions))
-	for i, region := range r.regions {
-		quoted[i] = literal(region)
-	}
-	r.survive = cmp.Or(r.survive, "zone")
-
+// storeFirstRegion makes the database of conn multi-region. It creates the enum type crdb_internal_region, and saves
+// the primary region and the default survival goal in the emulator's metadata tables.
+func storeFirstRegion(ctx context.Context, conn *pgx.Conn, region string) error {
 	batch := &pgx.Batch{}
-	batch.Queue("CREATE TYPE public.crdb_internal_region AS ENUM (" + strings.Join(quoted, ", ") + ")")
-	batch.Queue("INSERT INTO emulated.regions (region, is_primary) SELECT r, r = $2 FROM unnest($1::TEXT[]) AS r", r.regions, r.primary)
-	batch.Queue("INSERT INTO emulated.goals (survive) VALUES ($1)", r.survive)
+	batch.Queue("CREATE TYPE public.crdb_internal_region AS ENUM (" + literal(region) + ")")
+	batch.Queue("INSERT INTO emulated.regions (region, is_primary) VALUES ($1, true)", region)
+	batch.Queue("INSERT INTO emulated.goals (survive) VALUES ('zone')")
 	return conn.SendBatch(ctx, batch).Close()
 }
 
@@ -193,8 +127,8 @@ func (s *Server) withRegions(ctx context.Context, database, operation string, wo
 
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		var current regionConfig
-		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), ''),
-			coalesce((SELECT survive FROM emulated.goals), '') FROM emulated.regions`).Scan(&current.regions, &current.primary, &current.survive)
+		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), '')
+			FROM emulated.regions`).Scan(&current.regions, &current.primary)
 		if err != nil {
 			return err
 		}
@@ -212,11 +146,10 @@ func (s *Server) setPrimary(ctx context.Context, match []string) *refusal {
 	region := identifier(match[2])
 	return s.withRegions(ctx, identifier(match[1]), "set primary region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		if current.primary == "" {
-			want := regionConfig{primary: region, regions: []string{region}}
-			if r := s.checkRegions(want); r != nil {
+			if r := s.checkRegion(region); r != nil {
 				return r
 			}
-			return asRefusal("set primary region", want.store(ctx, conn))
+			return asRefusal("set primary region", storeFirstRegion(ctx, conn, region))
 		}
 
 		if !slices.Contains(current.regions, region) {
@@ -238,7 +171,7 @@ func (s *Server) addRegion(ctx context.Context, match []string) *refusal {
 			return nil
 		}
 
-		if r := s.checkRegions(regionConfig{primary: region, regions: []string{region}}); r != nil {
+		if r := s.checkRegion(region); r != nil {
 			return r
 		}
 
@@ -257,9 +190,8 @@ func (s *Server) survive(ctx context.Context, match []string) *refusal {
 			return refuse("42602", "database must have associated regions before a survival goal can be set")
 		}
 
-		current.survive = goal
-		if r := s.checkRegions(current); r != nil {
-			return r
+		if goal == "region" && len(current.regions) < 3 {
+			return refuse("42602", "at least 3 regions are required for surviving a region failure")
 		}
 
 		_, err := conn.Exec(ctx, "UPDATE emulated.goals SET survive = $1", goal)

@@ -24,6 +24,8 @@
 // COMMIT TIMESTAMP returns the current time, not the time of the commit. Most types, functions, limits and error texts
 // are PostgreSQL's. PostgreSQL may accept syntax that CockroachDB rejects.
 //
+// CREATE DATABASE is not emulated: create each database on PostgreSQL.
+//
 // A statement that the emulator accepts can still fail on CockroachDB. The emulator refuses a statement if CockroachDB
 // would reject it, or if it is not emulated. The emulator also enforces Likewise's own rules, such as "no schema
 // change in a transaction". Breaking such a rule causes an error with the made-up SQLSTATE XXLIK.

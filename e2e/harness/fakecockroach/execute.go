@@ -117,8 +117,12 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 		sess.gateway.recordRefusal(refused, st.sent)
 		return proto.fail(refused, st)
 	}
-	if refused, err := sess.awaitAsOf(ctx, st); refused != nil || err != nil {
-		return sess.failOrReturn(refused, err, st, proto)
+	refused, err := sess.awaitAsOf(ctx, st)
+	if err != nil {
+		return err
+	}
+	if refused != nil {
+		return proto.fail(refused, st)
 	}
 
 	if st.do != nil && !sess.tx.failed {
@@ -134,7 +138,7 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 	}
 	sess.trackTransaction(st, r)
 
-	refused := sess.checkWriteRules(ctx, st, r)
+	refused = sess.checkWriteRules(ctx, st, r)
 	if refused != nil {
 		sess.gateway.recordRefusal(refused, st.sent)
 	}
@@ -149,23 +153,13 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 	if active != nil && active.rule.Applied {
 		return sess.injectAfter(ctx, active, st, proto, mark)
 	}
-	return sess.reconnectIfCreated(ctx, st, r)
-}
-
-func (sess *session) failOrReturn(refused *refusal, err error, st *statement, proto protocol) error {
-	if err != nil {
-		return err
-	}
-	return proto.fail(refused, st)
+	return nil
 }
 
 // checkState refuses a statement that is not allowed in the session's current state.
 func (sess *session) checkState(st *statement) *refusal {
 	if sess.tx.failed {
 		return nil // PostgreSQL refuses the statement with CockroachDB's SQLSTATE
-	}
-	if refused := sess.checkDatabaseExists(st); refused != nil {
-		return refused
 	}
 
 	switch {
@@ -251,28 +245,4 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 
 	s.localities.Store(database, tables)
 	return tables[table], err
-}
-
-// reconnectIfCreated moves a session to the database that the client asked for at login, if the statement has just
-// created that database. Until then, the session uses PostgreSQL's built-in database "postgres" as a substitute.
-func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
-	if !sess.databaseMissing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
-		return nil
-	}
-
-	cfg := sess.cfg.Copy()
-	cfg.Database = sess.database
-	backend, err := connect(ctx, cfg)
-	if hasSQLState(err, noDatabase) {
-		return nil // st created a different database
-	}
-	if err != nil {
-		return err
-	}
-
-	_ = sess.backendConn.Close()
-	sess.backendConn = backend.Conn
-	sess.backend = backend.Frontend
-	sess.databaseMissing = false
-	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"likewise/e2e/harness/pgproxy"
 )
 
 // Fault is an error or a connection failure that a [Rule] injects into a statement.
@@ -239,7 +241,7 @@ func (sess *session) injectAfter(ctx context.Context, active *ActiveRule, st *st
 func (sess *session) disconnect(fault Fault) error {
 	sess.out = nil
 	if fault.kind == resetConn {
-		reset(sess.conn)
+		pgproxy.Reset(sess.conn)
 	}
 	return errDisconnected
 }

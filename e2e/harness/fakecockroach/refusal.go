@@ -22,20 +22,10 @@ const (
 // refusal is an error that the emulator sends to a client.
 type refusal struct {
 	severity, code, message string
-	// The field [refusal.expected] marks an error that even a correct client can receive. [Server.Refusals] lists only
-	// the client's mistakes, so it omits such an error.
-	expected bool
 }
 
 func refuse(code, format string, args ...any) *refusal {
 	return &refusal{severity: "ERROR", code: code, message: fmt.Sprintf(format, args...)}
-}
-
-// refuseExpected returns an error that even a correct client can receive, so Server.Refusals omits the error.
-func refuseExpected(code, format string, args ...any) *refusal {
-	r := refuse(code, format, args...)
-	r.expected = true
-	return r
 }
 
 // fatal returns a refusal after which the emulator closes the connection.

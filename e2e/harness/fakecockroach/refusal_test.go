@@ -1,19 +1,30 @@
 //go:build environments
 
-package fakecockroach
+package fakecockroach_test
 
 import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/storage/sqldb"
+	"likewise/storage/storagetest"
 )
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
 
 // The emulator must refuse each invalid statement and list it in Refusals.
 // Otherwise the store's tests, which assert that Refusals is empty, could never fail.
 func TestEmulatorRefusesAndRecordsInvalidStatements(t *testing.T) {
 	t.Parallel()
-	s, url := startGateway(t, Options{})
+	direct := storagetest.CockroachTablesURL(t)
+	s, err := fakecockroach.New(t.Context(), direct, fakecockroach.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	url := s.URL(storagetest.Conn(t, direct).Config().Database)
+
 	const (
 		asOf   = "SELECT slot FROM slots AS OF SYSTEM TIME "
 		update = "UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1"
@@ -33,7 +44,7 @@ func TestEmulatorRefusesAndRecordsInvalidStatements(t *testing.T) {
 		"BEGIN in a transaction":            {"25001", []string{"BEGIN", "BEGIN"}},
 		"BEGIN in an implicit transaction":  {"25001", []string{"SELECT 1", "BEGIN"}},
 		"locks on two slots":                {"XXLIK", []string{"BEGIN", lock}},
-		"GLOBAL and regional writes":        {"XXLIK", []string{"BEGIN", "INSERT INTO videos VALUES ('cat')", update}},
+		"GLOBAL and regional writes":        {"XXLIK", []string{"BEGIN", "INSERT INTO videos VALUES ('cat', 1, 1, now())", update}},
 		"advisory lock":                     {"0A000", []string{"SELECT pg_advisory_lock(1)"}},
 		"collation":                         {"0A000", []string{`SELECT 'a' COLLATE "C"`}},
 		"PostgreSQL-only variable":          {"42704", []string{"SET enable_seqscan = off"}},
@@ -42,14 +53,23 @@ func TestEmulatorRefusesAndRecordsInvalidStatements(t *testing.T) {
 		"commit timestamp without a commit": {"25000", []string{"SHOW COMMIT TIMESTAMP"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn, before := dial(t, url), len(s.Refusals())
-			requireSQLState(t, test.code, pipeline(t, conn, test.statements...))
+			batch := &pgx.Batch{}
+			for _, sql := range test.statements {
+				batch.Queue(sql)
+			}
+			conn := storagetest.Conn(t, url)
+			before := len(s.Refusals())
+
+			err := conn.SendBatch(t.Context(), batch).Close()
+			require.Equal(t, test.code, sqldb.SQLState(err), err)
 			require.Len(t, s.Refusals(), before+1)
-			exec(t, conn, "ROLLBACK", "SELECT 1")
+
+			storagetest.Exec(t, conn, "ROLLBACK")
+			storagetest.Exec(t, conn, "SELECT 1")
 		})
 	}
 	t.Run("PostgreSQL-only variable at login", func(t *testing.T) {
 		_, err := pgx.Connect(t.Context(), url+"&tcp_user_timeout=3000")
-		requireSQLState(t, "42704", err)
+		require.Equal(t, "42704", sqldb.SQLState(err), err)
 	})
 }

@@ -43,7 +43,7 @@ func (s *Server) statementRewrites() []rewrite {
 		whole(`SHOW CLUSTER SETTING ([a-z0-9_.]+)`, s.showSetting),
 		whole(`SET CLUSTER SETTING ([a-z0-9_.]+) = (.+)`, s.setSetting),
 		whole(`SET (?:SESSION |LOCAL )?([a-z0-9_]+) (?:=|TO) (.+)`, setVariable),
-		whole(`(SHOW) ([a-z0-9_]+)`, showVariable),
+		whole(`SHOW ([a-z0-9_]+)`, checkVariable),
 		whole(`GRANT SYSTEM [A-Z, ]+ TO .+`, systemPrivilege),
 		whole(`CREATE ROLE IF NOT EXISTS `+namePattern+`(.*)`, createRole),
 		clause(`^CREATE TABLE `, s.createTable),
@@ -91,7 +91,7 @@ func clusterSettings() map[string]struct{ sqlType, value string } {
 func (s *Server) showSetting(st *statement, match []string) *refusal {
 	setting, ok := clusterSettings()[strings.ToLower(match[1])]
 	if !ok {
-		return refuseExpected(unknownObject, "unknown setting: %q", match[1])
+		return refuse(unknownObject, "unknown setting: %q", match[1])
 	}
 
 	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
@@ -109,7 +109,7 @@ func isVariable(variable string) bool {
 }
 
 // setVariable handles a SET statement. It forwards the statement to PostgreSQL if the emulator knows the variable, and
-// refuses it otherwise. "SET database" is a no-op, and is refused unless it names the session's current database.
+// refuses it otherwise.
 func setVariable(st *statement, match []string) *refusal {
 	if limit := strings.Trim(match[2], "'"); strings.EqualFold(match[1], "statement_timeout") {
 		st.do = func(_ context.Context, sess *session) *refusal {
@@ -118,25 +118,13 @@ func setVariable(st *statement, match []string) *refusal {
 		}
 	}
 
-	switch {
-	case strings.EqualFold(match[1], "database"):
-		st.sql = noopSQL
-		st.tag = "SET"
-		st.do = func(_ context.Context, sess *session) *refusal {
-			if database := identifier(match[2]); database != sess.database {
-				return refuse(notSupported, "SET database to a database other than the connection's, %q, is not emulated", sess.database)
-			}
-			return nil
-		}
-	case !isVariable(match[1]):
-		return refuse(unknownObject, "unrecognized configuration parameter %q", match[1])
-	}
-	return nil
+	return checkVariable(st, match)
 }
 
-func showVariable(st *statement, match []string) *refusal {
-	if !isVariable(match[2]) {
-		return refuse(unknownObject, "unrecognized configuration parameter %q", match[2])
+// checkVariable refuses a SET or SHOW of an unknown session variable.
+func checkVariable(_ *statement, match []string) *refusal {
+	if !isVariable(match[1]) {
+		return refuse(unknownObject, "unrecognized configuration parameter %q", match[1])
 	}
 	return nil
 }

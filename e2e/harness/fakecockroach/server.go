@@ -3,16 +3,16 @@ package fakecockroach
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/e2e/harness/pgproxy"
 )
 
 // Version is the version string that the server reports.
@@ -21,8 +21,6 @@ const Version = "CockroachDB CCL v25.4.0 (x86_64-pc-linux-gnu, emulated by likew
 const (
 	// operationTimeout limits each operation that the emulator itself runs on PostgreSQL.
 	operationTimeout = 20 * time.Second
-	// maintenanceDatabase is the PostgreSQL database that always exists.
-	maintenanceDatabase = "postgres"
 	// defaultTTL is CockroachDB's default for gc.ttlseconds, the time for which old row versions stay readable.
 	defaultTTL = 14400 * time.Second
 )
@@ -50,29 +48,26 @@ func (o Options) withDefaults() Options {
 // Server emulates one CockroachDB node that accepts SQL connections, which CockroachDB calls a gateway.
 // Several Servers may share one PostgreSQL server. A Server is safe for concurrent use.
 type Server struct {
+	pgproxy.Listener
+
 	upstream string // the URL of PostgreSQL
 	options  Options
 	rewrites []rewrite
-	listener net.Listener
-	running  sync.WaitGroup
-	stop     context.CancelFunc
 
 	hasMetadata sync.Map // databases whose metadata tables exist
 	localities  sync.Map // by database: a map from table to locality
 	ttls        sync.Map // by database and tables: gc.ttlseconds
 
 	mu       sync.Mutex
-	closed   bool                   // guarded by mu
-	draining bool                   // guarded by mu
-	frozen   time.Time              // guarded by mu; the last closed timestamp, or zero if not frozen
-	thawed   chan struct{}          // guarded by mu; closed by Thaw
-	conns    map[net.Conn]struct{}  // guarded by mu
-	idle     map[string][]*pgx.Conn // guarded by mu; admin connections, by database
-	rules    []*ActiveRule          // guarded by mu
-	replies  []reply                // guarded by mu
-	sent     []string               // guarded by mu
-	trips    [][]string             // guarded by mu
-	refusals []string               // guarded by mu
+	draining bool                     // guarded by mu
+	frozen   time.Time                // guarded by mu; the last closed timestamp, or zero if not frozen
+	thawed   chan struct{}            // guarded by mu; closed by Thaw
+	pools    map[string]*pgxpool.Pool // guarded by mu; admin connections, by database
+	rules    []*ActiveRule            // guarded by mu
+	replies  []reply                  // guarded by mu
+	sent     []string                 // guarded by mu
+	trips    [][]string               // guarded by mu
+	refusals []string                 // guarded by mu
 }
 
 // New starts an emulated CockroachDB node on a free loopback port. The parameter upstream is a superuser's connection
@@ -82,30 +77,10 @@ func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
 	}
 
-	var config net.ListenConfig
-	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, fmt.Errorf("listening for CockroachDB clients: %w", err)
-	}
-
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	s := &Server{
-		upstream: upstream,
-		options:  o.withDefaults(),
-		listener: listener,
-		stop:     stop,
-		conns:    map[net.Conn]struct{}{},
-		idle:     map[string][]*pgx.Conn{},
-		thawed:   make(chan struct{}),
-	}
+	s := &Server{upstream: upstream, options: o.withDefaults(), pools: map[string]*pgxpool.Pool{}}
 	s.rewrites = s.statementRewrites()
-
-	s.running.Go(func() { s.accept(life) })
-	return s, nil
+	return s, s.Listen(ctx, "127.0.0.1:0", s.serve)
 }
-
-// Addr returns the "host:port" that clients connect to.
-func (s *Server) Addr() string { return s.listener.Addr().String() }
 
 // URL returns a connection URL that reaches the database through this emulated CockroachDB node.
 func (s *Server) URL(database string) string {
@@ -123,33 +98,11 @@ func (s *Server) URL(database string) string {
 // Close closes all client and PostgreSQL connections, even during a statement. It returns when
 // the server's goroutines have exited.
 func (s *Server) Close() error {
-	s.mu.Lock()
-	s.closed = true
-	s.stop()
-	err := s.listener.Close()
-	for conn := range s.conns {
-		_ = conn.Close()
-	}
-	s.mu.Unlock()
-
-	s.running.Wait()
-	s.closeIdle()
-
-	if errors.Is(err, net.ErrClosed) {
-		return nil
+	err := s.Listener.Close()
+	for _, pool := range s.pools {
+		pool.Close()
 	}
 	return err
-}
-
-func (s *Server) closeIdle() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-
-	for _, conns := range s.idle {
-		for _, conn := range conns {
-			_ = conn.Close(ctx) // the test may have dropped the database
-		}
-	}
 }
 
 // Drain emulates a CockroachDB node that shuts down gracefully. The server refuses new connections, and lets open
@@ -228,60 +181,7 @@ func (s *Server) Refusals() []string {
 }
 
 func (s *Server) recordRefusal(r *refusal, sent string) {
-	if r.expected {
-		return
-	}
-
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refusals = append(s.refusals, strings.Join([]string{r.code, r.message, sent}, ": "))
-}
-
-// ResetAll closes all client connections with a TCP reset.
-func (s *Server) ResetAll() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for conn := range s.conns {
-		reset(conn)
-	}
-}
-
-func (s *Server) accept(ctx context.Context) {
-	for {
-		conn, err := s.listener.Accept()
-		if err != nil {
-			return // a loopback listener fails only when it is closed
-		}
-
-		s.running.Go(func() {
-			defer conn.Close()
-			if s.track(conn) {
-				defer s.untrack(conn)
-				s.serve(ctx, conn)
-			}
-		})
-	}
-}
-
-func (s *Server) track(conn net.Conn) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.conns[conn] = struct{}{}
-	}
-	return !s.closed
-}
-
-func (s *Server) untrack(conn net.Conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.conns, conn)
-}
-
-// reset closes a connection with a TCP reset (RST).
-func reset(conn net.Conn) {
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0)
-	}
-	_ = conn.Close()
 }

@@ -15,16 +15,14 @@ import (
 // session pairs a client connection with a PostgreSQL connection. It reads the client's next
 // message only after PostgreSQL has replied.
 type session struct {
-	gateway         *Server
-	conn            net.Conn
-	in              *bufio.Reader // lets watchDisconnect peek at conn
-	client          *pgproto3.Backend
-	backendConn     net.Conn
-	backend         *pgproto3.Frontend
-	cfg             *pgconn.Config
-	database        string // the database that the client requested
-	databaseMissing bool   // the requested database does not exist yet
-	timeout         time.Duration
+	gateway     *Server
+	conn        net.Conn
+	in          *bufio.Reader // lets watchDisconnect peek at conn
+	client      *pgproto3.Backend
+	backendConn net.Conn
+	backend     *pgproto3.Frontend
+	database    string
+	timeout     time.Duration
 
 	prepared      map[string]*statement
 	portals       map[string]*statement
@@ -43,22 +41,6 @@ type transaction struct {
 	lockedSlots map[string]bool // slots that the transaction has locked
 	global      string          // a GLOBAL table that the transaction has written
 	regional    string          // a REGIONAL table that the transaction has written
-}
-
-func newSession(
-	s *Server, conn net.Conn, client *pgproto3.Backend, backend *pgconn.HijackedConn, cfg *pgconn.Config, database string,
-) *session {
-	return &session{
-		gateway:     s,
-		conn:        conn,
-		client:      client,
-		backendConn: backend.Conn,
-		backend:     backend.Frontend,
-		cfg:         cfg,
-		database:    database,
-		prepared:    map[string]*statement{},
-		portals:     map[string]*statement{},
-	}
 }
 
 var (
@@ -152,21 +134,10 @@ func (sess *session) parse(m *pgproto3.Parse) error {
 		sess.gateway.recordRefusal(refused, normalise(m.Query))
 		return sess.fail(refused, ordinary)
 	}
-	if refused := sess.checkDatabaseExists(st); refused != nil {
-		return sess.fail(refused, ordinary)
-	}
 
 	sess.prepared[m.Name] = st
 	_, err := sess.forwardMessage(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
 	return err
-}
-
-// checkDatabaseExists refuses access to tables while the session's database does not exist.
-func (sess *session) checkDatabaseExists(st *statement) *refusal {
-	if sess.databaseMissing && st.kind != ddl && len(st.reads)+len(st.writes) > 0 {
-		return refuseExpected(noDatabase, "database %q does not exist", sess.database)
-	}
-	return nil
 }
 
 // result summarises PostgreSQL's replies to one request: whether it failed, its command tag and the rows that it
@@ -256,11 +227,6 @@ func (sess *session) sync() error {
 		return err
 	}
 
-	return sess.relayUntilReady()
-}
-
-// relayUntilReady sends the client PostgreSQL's replies up to ReadyForQuery.
-func (sess *session) relayUntilReady() error {
 	var status byte
 	_, err := sess.relayReplies(nil, func(reply pgproto3.BackendMessage) bool {
 		ready, ok := reply.(*pgproto3.ReadyForQuery)

@@ -12,13 +12,13 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"likewise/e2e/harness/pgproxy"
 )
 
 // serve handles one client connection until it closes.
 func (s *Server) serve(ctx context.Context, conn net.Conn) {
-	in := bufio.NewReader(conn)
-	client := pgproto3.NewBackend(in, conn)
-	start, err := receiveStartup(client, conn)
+	start, err := pgproxy.ReceiveStartup(conn)
 	if err != nil {
 		return
 	}
@@ -33,9 +33,9 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 		return
 	}
 
-	sess, refused := s.open(ctx, conn, client, startup.Parameters)
+	in := bufio.NewReader(conn)
+	sess, refused := s.open(ctx, conn, pgproto3.NewBackend(in, conn), startup.Parameters)
 	if refused != nil {
-		s.recordConnectRefusal(refused, "connect")
 		_, _ = conn.Write(refused.encode(nil))
 		return
 	}
@@ -44,35 +44,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	}
 
 	sess.in = in
-	defer func() { _ = sess.backendConn.Close() }() // reconnectIfCreated may replace the connection
+	defer sess.backendConn.Close()
 	sess.run(ctx)
-}
-
-// recordConnectRefusal adds a refused connection to [Server.Refusals] if the cause was an unknown session variable.
-// Other causes, such as an injected fault, are not mistakes of the client, so they are not recorded.
-func (s *Server) recordConnectRefusal(r *refusal, sent string) {
-	if r.code == unknownObject {
-		s.recordRefusal(r, sent)
-	}
-}
-
-// receiveStartup declines encryption and returns the message that opens the session.
-func receiveStartup(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendMessage, error) {
-	for {
-		msg, err := client.ReceiveStartupMessage()
-		if err != nil {
-			return nil, err
-		}
-
-		switch msg.(type) {
-		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
-			if _, err := conn.Write([]byte{'N'}); err != nil {
-				return nil, err
-			}
-		default:
-			return msg, nil
-		}
-	}
 }
 
 // open logs in to PostgreSQL with the client's credentials and settings. It returns nil, nil
@@ -84,6 +57,7 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 
 	settings, refused := settingsOf(params)
 	if refused != nil {
+		s.recordRefusal(refused, "connect")
 		return nil, refused
 	}
 
@@ -105,31 +79,26 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	cfg.Database = params["database"]
 	maps.Copy(cfg.RuntimeParams, settings)
 
-	database := cfg.Database
-	databaseMissing := false
 	backend, err := connect(ctx, cfg)
-	if hasSQLState(err, noDatabase) {
-		// A client must be able to connect to a database that does not exist yet, as it can on CockroachDB. PostgreSQL
-		// does not allow that, so the session uses the built-in database "postgres" until the requested database is
-		// created.
-		databaseMissing = true
-		cfg.Database = maintenanceDatabase
-		backend, err = connect(ctx, cfg)
-	}
 	if err != nil {
 		return nil, asFatal(err)
 	}
-
-	if !databaseMissing {
-		if err := s.ensureMetadata(ctx, database); err != nil {
-			_ = backend.Conn.Close()
-			return nil, failure("connect", err)
-		}
+	if err := s.ensureMetadata(ctx, cfg.Database); err != nil {
+		_ = backend.Conn.Close()
+		return nil, failure("connect", err)
 	}
 
-	sess := newSession(s, conn, client, backend, cfg, database)
-	sess.databaseMissing = databaseMissing
-	sess.timeout = parseTimeout(settings["statement_timeout"])
+	sess := &session{
+		gateway:     s,
+		conn:        conn,
+		client:      client,
+		backendConn: backend.Conn,
+		backend:     backend.Frontend,
+		database:    cfg.Database,
+		timeout:     parseTimeout(settings["statement_timeout"]),
+		prepared:    map[string]*statement{},
+		portals:     map[string]*statement{},
+	}
 	if err := sess.finishStartup(backend); err != nil {
 		_ = backend.Conn.Close()
 		return nil, nil
@@ -211,11 +180,6 @@ func closeWithContext(ctx context.Context, conn net.Conn) net.Conn {
 func (c contextConn) Close() error {
 	c.stop()
 	return c.Conn.Close()
-}
-
-func hasSQLState(err error, code string) bool {
-	pgErr, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && pgErr.Code == code
 }
 
 // asFatal converts an error from connecting to PostgreSQL into a fatal refusal.

@@ -42,18 +42,6 @@ func identifier(text string) string {
 // unqualified returns a table's name without its schema.
 func unqualified(text string) string { return identifier(text[strings.LastIndex(text, ".")+1:]) }
 
-// identifiers parses a comma-separated list of names.
-func identifiers(list string) []string {
-	var names []string
-	for name := range strings.SplitSeq(list, ",") {
-		name = strings.TrimSpace(name)
-		if name != "" {
-			names = append(names, identifier(name))
-		}
-	}
-	return names
-}
-
 var tokenPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
 
 // tokenize splits a normalised statement into tokens, and uppercases the unquoted tokens.

@@ -19,20 +19,17 @@ const serverTimeout = time.Minute
 
 // Proxy forwards connections to one PostgreSQL server. It is safe for concurrent use.
 type Proxy struct {
-	target   string
-	dialer   Dialer
-	listener net.Listener
-	stop     context.CancelFunc
-	running  sync.WaitGroup
+	Listener
+
+	target string
+	dialer Dialer
 	// detachedBackends holds the PostgreSQL process IDs of the sessions that a fault has cut off from their clients.
 	// The proxy drops cancel requests for these sessions, so that a delayed COMMIT can still succeed.
 	detachedBackends sync.Map
 
 	mu         sync.Mutex
-	closed     bool                  // guarded by mu
-	conns      map[net.Conn]struct{} // guarded by mu; client and server connections
-	waiting    []*ArmedFault         // guarded by mu; faults that wait for their trigger
-	linkFaults []*ArmedFault         // guarded by mu; faults that affect all connections
+	waiting    []*ArmedFault // guarded by mu; faults that wait for their trigger
+	linkFaults []*ArmedFault // guarded by mu; faults that affect all connections
 }
 
 // Dialer opens connections to the server. [net.Dialer] implements it.
@@ -56,20 +53,12 @@ func New(ctx context.Context, target string) (*Proxy, error) {
 
 // NewAt is like [New], with a custom listen address or dialer.
 func NewAt(ctx context.Context, target string, o Options) (*Proxy, error) {
-	var config net.ListenConfig
-	listener, err := config.Listen(ctx, "tcp", cmp.Or(o.Listen, "127.0.0.1:0"))
-	if err != nil {
-		return nil, fmt.Errorf("listening for PostgreSQL clients: %w", err)
-	}
-
 	if o.Dialer == nil {
 		o.Dialer = &net.Dialer{}
 	}
 
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	p := &Proxy{target: target, dialer: o.Dialer, listener: listener, stop: stop, conns: map[net.Conn]struct{}{}}
-	p.running.Go(func() { p.accept(ctx) })
-	return p, nil
+	p := &Proxy{target: target, dialer: o.Dialer}
+	return p, p.Listen(ctx, cmp.Or(o.Listen, "127.0.0.1:0"), p.serve)
 }
 
 // Target returns the "host:port" of a database URL, which is the argument that [New] needs.
@@ -84,9 +73,6 @@ func Target(databaseURL string) (string, error) {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "5432")), nil
 }
 
-// Addr returns the "host:port" that clients connect to.
-func (p *Proxy) Addr() string { return p.listener.Addr().String() }
-
 // URL returns databaseURL with its host replaced by the proxy's address.
 func (p *Proxy) URL(databaseURL string) (string, error) {
 	u, err := url.Parse(databaseURL)
@@ -97,59 +83,17 @@ func (p *Proxy) URL(databaseURL string) (string, error) {
 	return u.String(), nil
 }
 
-// ResetAll closes all client and server connections with a TCP reset.
-func (p *Proxy) ResetAll() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for conn := range p.conns {
-		reset(conn)
-	}
-}
-
-// Close closes all connections and waits for the proxy's goroutines. It discards data that a fault holds.
-func (p *Proxy) Close() error {
-	p.mu.Lock()
-	p.closed = true
-	p.stop()
-	err := p.listener.Close()
-	for conn := range p.conns {
-		_ = conn.Close()
-	}
-	p.mu.Unlock()
-
-	p.running.Wait()
-	if errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}
-
-func (p *Proxy) accept(ctx context.Context) {
-	for {
-		conn, err := p.listener.Accept()
-		if err != nil {
-			return // Close has closed the listener
-		}
-
-		if p.refuseConnection() {
-			reset(conn)
-			continue
-		}
-		p.running.Go(func() { p.serve(ctx, conn) })
-	}
-}
-
 // serve handles one client connection until it closes.
 func (p *Proxy) serve(ctx context.Context, client net.Conn) {
-	if !p.track(client) {
+	if p.refuseConnection() {
+		Reset(client)
 		return
 	}
-	defer p.untrack(client)
 
 	if p.awaitLink(ctx) != nil {
 		return
 	}
-	first, err := receiveStartup(client)
+	first, err := ReceiveStartup(client)
 	if err != nil || p.cancelsDetachedBackend(first) {
 		return
 	}
@@ -183,28 +127,6 @@ func (p *Proxy) cancelsDetachedBackend(msg pgproto3.FrontendMessage) bool {
 	return detached
 }
 
-// receiveStartup declines encryption and returns the client's startup message or cancel request.
-func receiveStartup(client net.Conn) (pgproto3.FrontendMessage, error) {
-	// This temporary decoder cannot swallow later messages, because the client sends nothing more until the server has
-	// answered the startup message.
-	decoder := pgproto3.NewBackend(client, client)
-	for {
-		msg, err := decoder.ReceiveStartupMessage()
-		if err != nil {
-			return nil, err
-		}
-
-		switch msg.(type) {
-		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
-			if _, err := client.Write([]byte{'N'}); err != nil {
-				return nil, err
-			}
-		default:
-			return msg, nil
-		}
-	}
-}
-
 // dial connects to the server and forwards the client's first message.
 func (p *Proxy) dial(ctx context.Context, first pgproto3.FrontendMessage) (net.Conn, error) {
 	encoded, err := first.Encode(nil)
@@ -224,36 +146,4 @@ func (p *Proxy) dial(ctx context.Context, first pgproto3.FrontendMessage) (net.C
 		return nil, errors.Join(err, server.Close())
 	}
 	return server, nil
-}
-
-// track registers conn for Close and ResetAll. If the proxy is already closed, track closes conn
-// and returns false.
-func (p *Proxy) track(conn net.Conn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	if p.closed {
-		_ = conn.Close()
-		return false
-	}
-
-	p.conns[conn] = struct{}{}
-	return true
-}
-
-// untrack closes and unregisters conn.
-func (p *Proxy) untrack(conn net.Conn) {
-	_ = conn.Close()
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.conns, conn)
-}
-
-// reset closes a connection with a TCP reset (RST).
-func reset(conn net.Conn) {
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0)
-	}
-	_ = conn.Close()
 }
