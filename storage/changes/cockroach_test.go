@@ -17,16 +17,16 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 	t.Parallel()
 	_, url := storagetest.Emulate(t, storagetest.CockroachTablesURL(t), fakecockroach.Options{})
 	db := openDatabase(t, url)
-	db.changeBob(t, 2)
-	page := db.page(t, since(db.now(t).Add(-time.Hour)))
-	db.changeBob(t, 1)
+	db.changeBob(2)
+	page := db.page(since(db.now().Add(-time.Hour)))
+	db.changeBob(1)
 	require.Equal(t, sequence(1, 2), offsets(page.Changes)["cat"])
-	require.Equal(t, sequence(3, 3), offsets(db.page(t, after(page)).Changes)["cat"])
+	require.Equal(t, sequence(3, 3), offsets(db.page(after(page)).Changes)["cat"])
 
 	c, err := decodeCursor(page.Cursor)
 	require.NoError(t, err)
-	require.Positive(t, db.store.DB.ClockOffset)
-	require.Equal(t, db.store.DB.ClockOffset, c.snapshot.Sub(page.AsOf))
+	require.Positive(t, db.Store.DB.ClockOffset)
+	require.Equal(t, db.Store.DB.ClockOffset, c.snapshot.Sub(page.AsOf))
 
 	// On CockroachDB, a page can be read from an older snapshot than the previous page, so the cursor can be past
 	// the log's end. That never happens on the fake CockroachDB, so the test edits the cursor. A cursor past the end
@@ -36,5 +36,5 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 	require.ErrorAs(t, err, new(*storage.CursorRewoundError))
 	c.snapshot = c.snapshot.Add(time.Hour)
 	unchanged := Page{Cursor: c.encode(), More: true, AsOf: c.asOf}
-	require.Equal(t, unchanged, db.page(t, after(unchanged)))
+	require.Equal(t, unchanged, db.page(after(unchanged)))
 }

@@ -25,16 +25,15 @@ func TestCursorAfterPgRestoreAndRestart(t *testing.T) { // R27, R46
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
 	db := openDatabase(t, server.URL("postgres"))
-	require.NoError(t, db.store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
-	checkRestores(t, db, func(t *testing.T) func() {
-		t.Helper()
+	require.NoError(t, db.Store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	checkRestores(t, db, func() func() {
 		archive, err := server.Dump(t.Context(), "postgres")
 		require.NoError(t, err)
 		return func() { require.NoError(t, server.Restore(t.Context(), "postgres", archive)) }
 	})
 
-	page := db.page(t, from(Oldest))
-	offset := db.changeBob(t, 1)
+	page := db.page(from(Oldest))
+	offset := db.changeBob(1)
 	require.NoError(t, server.Restart(t.Context()))
 	var next Page
 	wait.Until(t, "the reader has a new connection", func() bool {

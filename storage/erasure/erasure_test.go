@@ -39,23 +39,13 @@ func fastJob(store *sqlstore.Store) *Job {
 	return job
 }
 
-type database struct {
-	testing.TB
-	url   string
-	store *sqlstore.Store
-	conn  *pgx.Conn
-}
+type database struct{ storagetest.Database }
 
-func newDatabase(tb testing.TB) database {
-	url := storagetest.URL(tb)
-	return database{tb, url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
-}
-
-func (db database) number(sql string) int { return int(storagetest.Number(db, db.conn, sql)) }
+func newDatabase(tb testing.TB) database { return database{storagetest.NewDatabase(tb)} }
 
 // like lets a user like the videos liked-0, liked-1 and so on. Some writes have an idempotency key.
 func (db database) like(user string, videos int) {
-	storagetest.WriteMany(db, db.store, videos, func(i int) storage.Set {
+	storagetest.WriteMany(db, db.Store, videos, func(i int) storage.Set {
 		set := storagetest.Set(fmt.Sprint("liked-", i), user, storage.Like)
 		if i%4 == 0 {
 			set.IdempotencyKey = "key"
@@ -65,36 +55,36 @@ func (db database) like(user string, videos int) {
 }
 
 func (db database) request(user storage.UserID) Receipt {
-	receipts, err := Request(db.Context(), db.store.DB, user, func(Receipt) {})
+	receipts, err := Request(db.Context(), db.Store.DB, user, func(Receipt) {})
 	require.NoError(db, err)
 	return receipts[0]
 }
 
 func (db database) erase(keep time.Duration) Result {
-	result, err := Eraser{Store: db.store, Retention: keep}.Erase(db.Context(), person, func(Receipt) {})
+	result, err := Eraser{Store: db.Store, Retention: keep}.Erase(db.Context(), person, func(Receipt) {})
 	require.NoError(db, err)
 	return result
 }
 
 func (db database) await(receipts ...Receipt) {
 	wait.Within(db, storagetest.JobTimeout(), "the erasures are complete", func() bool {
-		incomplete, _, err := Progress(db.Context(), db.store.DB, receipts)
+		incomplete, _, err := Progress(db.Context(), db.Store.DB, receipts)
 		require.NoError(db, err)
 		return incomplete == 0
 	})
 }
 
-func (db database) pass() { require.NoError(db, fastJob(db.store).pass(db.Context())) }
+func (db database) pass() { require.NoError(db, fastJob(db.Store).pass(db.Context())) }
 
-func (db database) likes() int { return db.number("SELECT count(*) FROM reactions WHERE reaction = 1") }
+func (db database) likes() int { return db.Number("SELECT count(*) FROM reactions WHERE reaction = 1") }
 
 // tablesWithID searches every column of every table for the erased user's id.
 func (db database) tablesWithID() []string {
-	rows, _ := db.conn.Query(db.Context(), "SELECT tablename::TEXT FROM pg_tables WHERE schemaname = 'likewise' ORDER BY 1")
+	rows, _ := db.Conn.Query(db.Context(), "SELECT tablename::TEXT FROM pg_tables WHERE schemaname = 'likewise' ORDER BY 1")
 	tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(db, err)
 	return slices.DeleteFunc(tables, func(table string) bool {
-		return db.number("SELECT count(*) FROM "+table+" AS t WHERE strpos(t::TEXT, '"+person+"') > 0") == 0
+		return db.Number("SELECT count(*) FROM "+table+" AS t WHERE strpos(t::TEXT, '"+person+"') > 0") == 0
 	})
 }
 
@@ -102,7 +92,7 @@ func TestEraseUndoesNothingUntilReceiptIsKept(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, 1)
-	job := fastJob(db.store)
+	job := fastJob(db.Store)
 	job.eraser.Keep = func(Receipt) error { return syscall.ENOSPC }
 
 	_, err := job.eraser.Erase(t.Context(), person, func(Receipt) {})
@@ -116,15 +106,15 @@ func TestEraseUndoesEveryReactionAndKeepsLaterLike(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, undoChunk+2)
-	storagetest.Exec(t, db.conn, `INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now());
+	db.Exec(`INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now());
 		UPDATE reactions SET updated_at = now() + INTERVAL '1 year' WHERE video_id = 'liked-2'`)
 	db.erase(time.Hour)
 	require.Zero(t, db.likes())
-	require.True(t, storagetest.Write(t, db.store, "liked-3", person, storage.Like).Changed)
+	require.True(t, db.Write("liked-3", person, storage.Like).Changed)
 	db.pass()
 	require.Equal(t, 1, db.likes())
-	require.Zero(t, storagetest.Drift(t, db.conn))
-	require.Equal(t, undoChunk+2, db.number(fmt.Sprint("SELECT count(*) FROM changes WHERE cause = ", storage.CauseErasure)))
+	require.Zero(t, db.Drift())
+	require.Equal(t, undoChunk+2, db.Number(fmt.Sprint("SELECT count(*) FROM changes WHERE cause = ", storage.CauseErasure)))
 }
 
 // R55
@@ -138,14 +128,14 @@ func TestErasureWaitsForWriteInFlight(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := newDatabase(t)
-			storagetest.Exec(t, db.conn, `BEGIN; SELECT 1 FROM slots WHERE slot = 7 FOR UPDATE;
-				INSERT INTO reactions VALUES (7, 'cat', '`+person+`', 1, 1, 7, now()); INSERT INTO counter_shards VALUES ('cat', 7, 1, 0, 1, now())`)
+			db.Exec(`BEGIN; SELECT 1 FROM slots WHERE slot = 7 FOR UPDATE;
+				INSERT INTO reactions VALUES (7, 'cat', '` + person + `', 1, 1, 7, now()); INSERT INTO counter_shards VALUES ('cat', 7, 1, 0, 1, now())`)
 			done := make(chan struct{})
 			go func() { defer close(done); erase(db) }()
 			wait.Until(t, "the erasure waits or ends", func() bool {
-				return db.number("SELECT (SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))) + count(*) FROM erasures WHERE user_id = ''") > 0
+				return db.Number("SELECT (SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))) + count(*) FROM erasures WHERE user_id = ''") > 0
 			})
-			storagetest.Exec(t, db.conn, "COMMIT")
+			db.Exec("COMMIT")
 			<-done
 			require.Zero(t, db.likes())
 		})
@@ -159,40 +149,40 @@ func TestEraseAndRepeatCoverMergedIDsUntilTheirMerge(t *testing.T) {
 	// The likes stay with the old ids, as in a backup from before the merges.
 	merge := func(from, to storage.UserID) {
 		db.like(string(from), 1)
-		require.NoError(t, RecordMerge(t.Context(), db.store.DB, from, to))
+		require.NoError(t, RecordMerge(t.Context(), db.Store.DB, from, to))
 	}
 	merge(person, "oldest")
 	merge("oldest", "old")
 	merge("old", person)
 	merge("later", "old")
-	storagetest.Write(t, db.store, "later", "old", storage.Like)
+	db.Write("later", "old", storage.Like)
 
-	receipts, err := Request(t.Context(), db.store.DB, person, func(Receipt) {
+	receipts, err := Request(t.Context(), db.Store.DB, person, func(Receipt) {
 		if db.likes() == 5 { // only once
 			merge("concurrent", person)
 		}
 	})
 	require.NoError(t, err)
 	require.Len(t, receipts, 4)
-	require.Equal(t, 1, db.number("SELECT count(sealed_id) FROM likewise_merges"), "only the id that is not erased stays")
+	require.Equal(t, 1, db.Number("SELECT count(sealed_id) FROM likewise_merges"), "only the id that is not erased stays")
 
-	storagetest.Exec(t, db.conn, "DELETE FROM erasures; DELETE FROM likewise_merges") // the restore
-	storagetest.AwaitSnapshot(t, db.store.DB)
-	_, err = Repeat(t.Context(), db.store, receipts, func() {})
+	db.Exec("DELETE FROM erasures; DELETE FROM likewise_merges") // the restore
+	db.AwaitSnapshot()
+	_, err = Repeat(t.Context(), db.Store, receipts, func() {})
 	require.NoError(t, err)
 	db.pass()
 	require.Equal(t, 2, db.likes())
-	require.Equal(t, 2, db.number("SELECT count(*) FROM reactions WHERE reaction = 1 AND 'later' IN (user_id, video_id)"))
+	require.Equal(t, 2, db.Number("SELECT count(*) FROM reactions WHERE reaction = 1 AND 'later' IN (user_id, video_id)"))
 
 	// Erase needs neither the job nor a search, even after an interrupted call.
 	merge("interrupted", person)
 	db.request(person)
 	merge("first", "second")
 	merge("second", person)
-	storagetest.Write(t, db.store, "later", "second", storage.Like)
+	db.Write("later", "second", storage.Like)
 	db.erase(time.Hour)
 	require.Equal(t, 3, db.likes())
-	require.Zero(t, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"))
+	require.Zero(t, db.Number("SELECT count(*) FROM erasures WHERE user_id <> ''"))
 }
 
 // R55
@@ -201,8 +191,8 @@ func TestRestartUndoesOnlyReactionsBeforeCutoff(t *testing.T) {
 	db := newDatabase(t)
 	db.erase(time.Hour)
 	db.like(person, 3)
-	storagetest.Exec(t, db.conn, "UPDATE reactions SET updated_at = '2020-01-01' WHERE video_id = 'liked-0'")
-	require.NoError(t, Restart(t.Context(), db.store.DB, person))
+	db.Exec("UPDATE reactions SET updated_at = '2020-01-01' WHERE video_id = 'liked-0'")
+	require.NoError(t, Restart(t.Context(), db.Store.DB, person))
 	db.pass()
 	require.Equal(t, 2, db.likes())
 }
@@ -212,17 +202,17 @@ func TestRetentionDeletesErasedID(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, 5)
-	storagetest.Write(t, db.store, "liked-1", person, storage.None)
+	db.Write("liked-1", person, storage.None)
 	db.erase(24 * time.Hour)
 	require.Equal(t, []string{"changes", "idempotency", "reactions"}, db.tablesWithID())
-	require.Equal(t, 10, db.number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
-	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = changed_at - INTERVAL '24 hours';
+	require.Equal(t, 10, db.Number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
+	db.Exec(`UPDATE changes SET changed_at = changed_at - INTERVAL '24 hours';
 		UPDATE reactions SET updated_at = updated_at - INTERVAL '24 hours'; UPDATE idempotency SET expires_at = expires_at - INTERVAL '24 hours'`)
 	if storagetest.OnCockroachDB() {
-		storagetest.Exec(t, db.conn, "DELETE FROM idempotency WHERE expires_at <= now()") // as the row-level TTL does within hours
+		db.Exec("DELETE FROM idempotency WHERE expires_at <= now()") // as the row-level TTL does within hours
 	}
-	storagetest.AwaitSnapshot(t, db.store.DB)
-	storagetest.RunJob(t, retention.New(db.store.DB, retention.Config{
+	db.AwaitSnapshot()
+	storagetest.RunJob(t, retention.New(db.Store.DB, retention.Config{
 		Changes: 24 * time.Hour, Tombstones: 24 * time.Hour, Rate: 1000, Slots: storage.AllSlots, Log: zap.NewNop(),
 	}).Run)
 	wait.Until(t, "no table holds the id", func() bool { return len(db.tablesWithID()) == 0 })
@@ -254,13 +244,13 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 		db.like("only-"+table, 1)
 		fmt.Fprintf(&log, "another line\n{\"receipt\":%q}\n", db.request(storage.UserID("only-"+table)))
 	}
-	storagetest.Exec(t, db.conn, `DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
+	db.Exec(`DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
 		DELETE FROM changes WHERE user_id <> 'only-changes'; DELETE FROM idempotency WHERE user_id <> 'only-idempotency'`)
-	receipts, damaged, err := ReadReceipts(t.Context(), db.store.DB, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
+	receipts, damaged, err := ReadReceipts(t.Context(), db.Store.DB, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
 	require.NoError(t, err)
 	require.Equal(t, []int{18}, damaged)
-	storagetest.AwaitSnapshot(t, db.store.DB)
-	found, err := Repeat(t.Context(), db.store, receipts, func() {})
+	db.AwaitSnapshot()
+	found, err := Repeat(t.Context(), db.Store, receipts, func() {})
 	require.NoError(t, err)
 	require.Equal(t, 3, found)
 	db.pass()
@@ -273,29 +263,29 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	requestRow := func() record {
-		_, rows, err := request(t.Context(), db.store.DB, person, func(Receipt) {})
+		_, rows, err := request(t.Context(), db.Store.DB, person, func(Receipt) {})
 		require.NoError(t, err)
 		return rows[0]
 	}
 	complete := func(r record) record {
-		r, err := Eraser{Store: db.store}.complete(t.Context(), r, db.store.Identity())
+		r, err := Eraser{Store: db.Store}.complete(t.Context(), r, db.Store.Identity())
 		require.NoError(t, err)
 		return r
 	}
 	old := storagetest.Set("old", person, storage.Like)
-	require.NoError(t, db.store.SetAll(t.Context(), old)[0].Err)
+	require.NoError(t, db.Store.SetAll(t.Context(), old)[0].Err)
 	first, second := requestRow(), requestRow()
 	require.EqualValues(t, person, complete(first).User)
 	require.Equal(t, first.DueAt, second.DueAt, "a new request must not postpone the erasure")
-	_, err := Eraser{Store: db.store}.complete(t.Context(), second, "before a restore")
+	_, err := Eraser{Store: db.Store}.complete(t.Context(), second, "before a restore")
 	require.ErrorContains(t, err, "restored")
-	require.NoError(t, Restart(t.Context(), db.store.DB, person))
+	require.NoError(t, Restart(t.Context(), db.Store.DB, person))
 	require.EqualValues(t, person, complete(second).User)
 
 	// The requests overlapped and have all ended, but the job still has work.
-	require.ErrorAs(t, db.store.SetAll(t.Context(), old)[0].Err, new(*storage.OverloadedError), "the job will undo this like")
-	storagetest.Write(t, db.store, "new", person, storage.Like)
-	require.False(t, storagetest.Write(t, db.store, "new", person, storage.Like).Changed)
+	require.ErrorAs(t, db.Store.SetAll(t.Context(), old)[0].Err, new(*storage.OverloadedError), "the job will undo this like")
+	db.Write("new", person, storage.Like)
+	require.False(t, db.Write("new", person, storage.Like).Changed)
 	db.pass()
 	require.Equal(t, 1, db.likes(), "a like after the last request must stay")
 }
@@ -305,8 +295,8 @@ func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	db := newDatabase(b)
 	db.like(person, storagetest.Size(100_000, 1_000_000))
 	db.request(person)
-	storagetest.Disturbance(b, db.store, storagetest.RandomSets(100, 100_000), func() func() { return storagetest.RunJob(b, newJob(db.store).Run) })
-	require.Equal(b, 1, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"), "the erasure ended before the measurement")
+	storagetest.Disturbance(b, db.Store, storagetest.RandomSets(100, 100_000), func() func() { return storagetest.RunJob(b, newJob(db.Store).Run) })
+	require.Equal(b, 1, db.Number("SELECT count(*) FROM erasures WHERE user_id <> ''"), "the erasure ended before the measurement")
 }
 
 // Repeat marks a logged erasure as complete if it finds no data of the user. If the user requests a new erasure at
@@ -314,6 +304,6 @@ func BenchmarkErasureDisturbsWrites(b *testing.B) {
 func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	require.NoError(t, requestAgain(t.Context(), db.store.DB, db.request(person), ""))
+	require.NoError(t, requestAgain(t.Context(), db.Store.DB, db.request(person), ""))
 	require.Contains(t, db.tablesWithID(), "erasures")
 }

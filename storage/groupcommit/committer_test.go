@@ -61,6 +61,14 @@ func (s *scripted) LookUp(context.Context, *txn.Attempt) (bool, error) {
 	return false, errors.New("no look-up in this test")
 }
 
+// outage returns the failure of an attempt that the database has ended with an SQLSTATE.
+func outage(state string) *txn.Error {
+	return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: state}}
+}
+
+// succeed is an attempt that takes no time.
+func succeed(context.Context, []storage.Set) *txn.Error { return nil }
+
 // hang is an attempt that blocks until ctx ends, and then reports an outage.
 func hang(ctx context.Context, _ []storage.Set) *txn.Error {
 	<-ctx.Done()
@@ -185,7 +193,7 @@ func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
 	var takes atomic.Int64
 	takes.Store(int64(3 * time.Second))
 	db := &scripted{
-		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		attempt: succeed,
 		commit:  func() { sleep(time.Duration(takes.Load())) },
 	}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -249,7 +257,7 @@ func TestWriteFailsFastWhileDatabaseIsDown(t *testing.T) {
 func TestInFlightCommitIsAwaitedWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	db := &scripted{
-		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		attempt: succeed,
 		commit:  func() { sleep(3 * time.Second) },
 	}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -264,7 +272,7 @@ func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {
 		sleep(statementTimeout)
-		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
+		return outage("57014")
 	}}
 	inBubbleBySlots(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
 		for range 3 {
@@ -288,7 +296,7 @@ func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 				sleep(100 * time.Millisecond) // meanwhile the other two writes queue up as one batch
 			case blocked:
 				sleep(statementTimeout)
-				return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
+				return outage("57014")
 			}
 		}
 		return nil

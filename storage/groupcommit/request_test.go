@@ -20,10 +20,7 @@ import (
 func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
-		select { // a database that cannot be reached
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		storage.Sleep(ctx, time.Second) // a database that cannot be reached
 		return &txn.Error{Class: sqldb.Outage, Err: errors.New("no route to the database")}
 	}}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -65,7 +62,7 @@ func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
 func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	db := &scripted{
-		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		attempt: succeed,
 		commit:  func() { sleep(2 * time.Second) },
 	}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -101,7 +98,7 @@ func (d *failingCommitDB) Run(ctx context.Context, sets []storage.Set, stillWait
 func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
 	t.Parallel()
 	tries := 0
-	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { return nil }}
+	db := &scripted{attempt: succeed}
 	tx := &failingCommitDB{scripted: db, attempt: func() *txn.Error {
 		if tries++; tries == 1 {
 			return &txn.Error{Class: sqldb.Restart, Err: errors.New("serialization failure")}

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -156,7 +155,7 @@ func newLockedHeadsDB() lockedHeadsDB {
 	h.scripted = &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
 		if slices.ContainsFunc(sets, func(set storage.Set) bool { return h.held[set.Slot] }) {
 			sleep(headLockTimeout)
-			return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "55P03"}}
+			return outage("55P03")
 		}
 		sleep(time.Millisecond)
 		return nil
@@ -228,7 +227,7 @@ func TestQuarantineExpiresForShortDeadlines(t *testing.T) {
 			return nil
 		}
 		sleep(statementTimeout)
-		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
+		return outage("57014")
 	}}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
 		require.Error(t, within(t, c, 7, 5*time.Second))
@@ -344,7 +343,7 @@ func TestLockedCounterShardFailsOnlyItsSlot(t *testing.T) {
 			return nil
 		}
 		sleep(headLockTimeout)
-		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "55P03"}}
+		return outage("55P03")
 	}}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
 		for slot, err := range failSharedBatch(t, c, 5*time.Second) {

@@ -34,7 +34,7 @@ func newMergeTest(t *testing.T) *mergeTest {
 			m.race()
 			m.race = nil
 		}
-		return storagetest.Set(string(video), string(user), 0).Slot
+		return storagetest.SlotOf(video, user)
 	}
 	return m
 }

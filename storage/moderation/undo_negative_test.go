@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage/guard"
+	"likewise/storage/storagetest"
 )
 
 func TestWithoutErasureCutoffUndoRestoresErasedUser(t *testing.T) {
-	guard.ErasureCutoff = false
-	t.Cleanup(func() { guard.ErasureCutoff = true })
+	storagetest.SwitchOff(t, &guard.ErasureCutoff)
 
 	c := newClearTest(t)
 	start, _ := c.remove()

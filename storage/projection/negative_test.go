@@ -12,7 +12,7 @@ import (
 
 func TestWithoutCursorInCountsTransactionChangesCountTwice(t *testing.T) {
 	t.Setenv("LIKEWISE_UNGUARDED", "cursor-with-counts")
-	require.Positive(t, repeatStep(t, func(db database) { db.project(t) }))
+	require.Positive(t, repeatStep(t, func(db database) { db.project() }))
 }
 
 func TestWithoutAsOfFromHeadCountsSeemTooNew(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -28,36 +27,31 @@ func newProjector(store *sqlstore.Store) *Projector {
 }
 
 // database is a test database with asynchronous counting. Its counts change only when the test runs a Projector.
-type database struct {
-	url   string
-	store *sqlstore.Store
-	conn  *pgx.Conn
-}
+type database struct{ storagetest.Database }
 
 func newDatabase(tb testing.TB) database {
 	tb.Helper()
-	url := storagetest.URL(tb)
-	db := database{url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
-	storagetest.CountAsynchronously(tb, db.store)
+	db := database{storagetest.NewDatabase(tb)}
+	storagetest.CountAsynchronously(tb, db.Store)
 	return db
 }
 
-func (db database) setMode(tb testing.TB, mode Mode) {
-	tb.Helper()
-	require.NoError(tb, SetMode(tb.Context(), db.store.DB, mode, func(int) {}))
+func (db database) setMode(mode Mode) {
+	db.Helper()
+	require.NoError(db, SetMode(db.Context(), db.Store.DB, mode, func(int) {}))
 }
 
-func (db database) project(t *testing.T) {
-	t.Helper()
-	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
-	require.NoError(t, err)
-	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
+func (db database) project() {
+	db.Helper()
+	backlogs, err := readBacklogs(db.Context(), db.Store.DB, storage.AllSlots())
+	require.NoError(db, err)
+	require.NoError(db, catchUp(db.Context(), db.Store.DB, backlogs, func(int64) {}))
 }
 
-func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
-	t.Helper()
-	read, err := db.store.CountShards(t.Context(), storage.Primary, video)
-	require.NoError(t, err)
+func (db database) counts(video storage.VideoID) storage.Counts {
+	db.Helper()
+	read, err := db.Store.CountShards(db.Context(), storage.Primary, video)
+	require.NoError(db, err)
 	counts := storage.Counts{AsOf: read.AsOf}
 	for _, shard := range read.Shards {
 		counts.Likes += shard.Likes
@@ -67,9 +61,9 @@ func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
 }
 
 // addBacklog writes likes of the videos bulk-0 to bulk-99 by SQL, perSlot in each slot from first to last.
-func (db database) addBacklog(t *testing.T, first, last storage.Slot, perSlot int) {
-	t.Helper()
-	storagetest.Exec(t, db.conn, `WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset),
+func (db database) addBacklog(first, last storage.Slot, perSlot int) {
+	db.Helper()
+	db.Exec(`WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset),
 		logged AS (INSERT INTO changes (slot, log_offset, video_id, user_id, previous, next, version, counter_slot, attempt_id, changed_at) SELECT slot, n, 'bulk-' || n % 100, slot || '-' || n, 0, 1, n, 0, md5('')::UUID, now()
 			FROM heads, generate_series(next_offset - $3, next_offset - 1) AS n RETURNING *)
 		INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT slot, video_id, user_id, 1, version, 0, now() FROM logged`, first, last, perSlot)
@@ -79,19 +73,19 @@ func (db database) addBacklog(t *testing.T, first, last storage.Slot, perSlot in
 func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	written := storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	require.Zero(t, db.counts(t, "cat").Likes)
-	require.Less(t, db.counts(t, "cat").AsOf, written.CommittedAt)
-	recount, err := db.store.Recount(t.Context(), "cat")
+	written := db.Write("cat", "ann", storage.Like)
+	require.Zero(t, db.counts("cat").Likes)
+	require.Less(t, db.counts("cat").AsOf, written.CommittedAt)
+	recount, err := db.Store.Recount(t.Context(), "cat")
 	require.NoError(t, err)
 	require.Equal(t, recount.Rows, recount.Stored, "lag is no drift")
 
-	db.project(t)
-	projected := db.counts(t, "cat")
+	db.project()
+	projected := db.counts("cat")
 	require.EqualValues(t, 1, projected.Likes)
-	require.Greater(t, projected.AsOf.Add(db.store.DB.ClockOffset), written.CommittedAt)
-	storagetest.RunJob(t, newProjector(db.store).Run)
-	wait.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
+	require.Greater(t, projected.AsOf.Add(db.Store.DB.ClockOffset), written.CommittedAt)
+	storagetest.RunJob(t, newProjector(db.Store).Run)
+	wait.Until(t, "an idle round renews the as-of", func() bool { return db.counts("cat").AsOf.After(projected.AsOf) })
 }
 
 // R3, R32
@@ -100,14 +94,14 @@ func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
 	db := newDatabase(t)
 	write := func(user string, desired storage.Reaction, likes, dislikes int64) {
 		t.Helper()
-		require.Equal(t, storage.Tally{Likes: likes, Dislikes: dislikes}, storagetest.Write(t, db.store, "cat", user, desired).Counts.Tally)
+		require.Equal(t, storage.Tally{Likes: likes, Dislikes: dislikes}, db.Write("cat", user, desired).Counts.Tally)
 	}
 	write("ann", storage.None, 0, 0)
 	write("ann", storage.Like, 1, 0)
 	write("bob", storage.Like, 1, 0)
 	write("ann", storage.Like, 1, 0)
 	write("ann", storage.Dislike, 0, 1)
-	db.project(t)
+	db.project()
 	write("ann", storage.Dislike, 1, 1)
 	write("ann", storage.None, 1, 0)
 	write("ann", storage.Like, 2, 0)
@@ -118,13 +112,13 @@ func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
 func TestPageSearchKeepsItsMinimumInLargeStatement(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	slot := storagetest.Set("cat", "ann", storage.Like).Slot
-	db.addBacklog(t, slot, slot, 654)
-	written := storagetest.Write(t, db.store, "cat", "ann", storage.Like)
+	slot := storagetest.SlotOf("cat", "ann")
+	db.addBacklog(slot, slot, 654)
+	written := db.Write("cat", "ann", storage.Like)
 
 	keys := slices.Repeat([]storage.Key{{Slot: slot, Video: "cat"}}, 1200)
 	cached := slices.Repeat([]storage.CachedTimes{{AsOf: written.CommittedAt}}, len(keys))
-	own, err := db.store.GetWithCounts(t.Context(), storage.Page{User: "ann", Keys: keys, Cached: cached})
+	own, err := db.Store.GetWithCounts(t.Context(), storage.Page{User: "ann", Keys: keys, Cached: cached})
 	require.NoError(t, err)
 	require.NotNil(t, own[0].Counts)
 }
@@ -133,18 +127,18 @@ func TestPageSearchKeepsItsMinimumInLargeStatement(t *testing.T) {
 func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	db.addBacklog(t, 0, storage.Slots-1, storagetest.Size(80, 7813))
-	left, before, began := storagetest.Backlog(t, db.conn), db.counts(t, "bulk-1").AsOf, time.Now()
-	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
+	db.addBacklog(0, storage.Slots-1, storagetest.Size(80, 7813))
+	left, before, began := storagetest.Backlog(t, db.Conn), db.counts("bulk-1").AsOf, time.Now()
+	backlogs, err := readBacklogs(t.Context(), db.Store.DB, storage.AllSlots())
 	require.NoError(t, err)
-	stop, total := storagetest.Load(t, db.store, 8, 10*time.Millisecond, storagetest.RandomSets(10, 1000)), left
-	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(changes int64) {
+	stop, total := storagetest.Load(t, db.Store, 8, 10*time.Millisecond, storagetest.RandomSets(10, 1000)), left
+	require.NoError(t, catchUp(t.Context(), db.Store.DB, backlogs, func(changes int64) {
 		left -= changes
-		require.Equal(t, left == 0, db.counts(t, "bulk-1").AsOf.After(before))
+		require.Equal(t, left == 0, db.counts("bulk-1").AsOf.After(before))
 	}))
 	t.Logf("applied %d changes in %s, concurrently with %d writes", total, time.Since(began), len(stop()))
-	db.project(t)
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	db.project()
+	require.Zero(t, db.Drift())
 }
 
 // repeatStep imitates a slow projector: it finds an uncounted like, lets between count that like, and then tries to
@@ -152,19 +146,19 @@ func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
 func repeatStep(t *testing.T, between func(database)) int64 {
 	t.Helper()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
+	db.Write("cat", "ann", storage.Like)
+	backlogs, err := readBacklogs(t.Context(), db.Store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	between(db)
-	require.ErrorIs(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}), errCursorMoved)
-	return storagetest.Drift(t, db.conn)
+	require.ErrorIs(t, catchUp(t.Context(), db.Store.DB, backlogs, func(int64) {}), errCursorMoved)
+	return db.Drift()
 }
 
 // R32
 func TestLateProjectorChangesNothing(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, repeatStep(t, func(db database) { db.project(t) }))
-	require.Zero(t, repeatStep(t, func(db database) { db.setMode(t, Sync) }))
+	require.Zero(t, repeatStep(t, func(db database) { db.project() }))
+	require.Zero(t, repeatStep(t, func(db database) { db.setMode(Sync) }))
 }
 
 // R32: an update of the table cursors must be a HOT update. Asynchronous counting updates each row several times a
@@ -182,10 +176,10 @@ func TestCursorUpdateWritesNoIndexEntry(t *testing.T) {
 func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "UPDATE cursors SET updated_at = updated_at - $1::INTERVAL WHERE name = 'counts'", db.store.DB.SQL.Traits.TakeOverAfter)
-	storagetest.RunJob(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	db.Write("cat", "ann", storage.Like)
+	db.Exec("UPDATE cursors SET updated_at = updated_at - $1::INTERVAL WHERE name = 'counts'", db.Store.DB.SQL.Traits.TakeOverAfter)
+	storagetest.RunJob(t, New(db.Store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
+	require.Zero(t, db.Drift())
 }
 
 // R32
@@ -193,17 +187,17 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 	t.Parallel()
 	for damage, negatives := range map[string]int{"DELETE FROM counter_shards": 1, "UPDATE counter_shards SET likes = 0": 1, "DELETE FROM changes": 0} {
 		db := newDatabase(t)
-		storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-		db.project(t)
-		undone := storagetest.Write(t, db.store, "cat", "ann", storage.None)
-		storagetest.Exec(t, db.conn, damage)
-		storagetest.Write(t, db.store, "dog", "bob", storage.Like)
+		db.Write("cat", "ann", storage.Like)
+		db.project()
+		undone := db.Write("cat", "ann", storage.None)
+		db.Exec(damage)
+		db.Write("dog", "bob", storage.Like)
 
-		p := newProjector(db.store)
+		p := newProjector(db.Store)
 		_, err := p.round(t.Context())
-		require.ErrorContains(t, err, fmt.Sprintf("slot %d:", storagetest.Set("cat", "ann", storage.None).Slot))
-		require.EqualValues(t, 1, db.counts(t, "dog").Likes)
-		require.Less(t, db.counts(t, "cat").AsOf, undone.CommittedAt)
+		require.ErrorContains(t, err, fmt.Sprintf("slot %d:", storagetest.SlotOf("cat", "ann")))
+		require.EqualValues(t, 1, db.counts("dog").Likes)
+		require.Less(t, db.counts("cat").AsOf, undone.CommittedAt)
 		require.Positive(t, testutil.ToFloat64(p.lagChanges))
 		require.Positive(t, p.lagSeconds())
 		require.InDelta(t, negatives, testutil.ToFloat64(p.negatives), 0, damage)
@@ -215,12 +209,12 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 func likeDuringRound(t *testing.T) []check.Violation {
 	t.Helper()
 	db, ledger := newDatabase(t), check.NewLikeTracker()
-	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
+	backlogs, err := readBacklogs(t.Context(), db.Store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	ledger.Begin("cat")
-	ledger.AcknowledgeAt("cat", storagetest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
-	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
-	counts := db.counts(t, "cat")
+	ledger.AcknowledgeAt("cat", db.Write("cat", "ann", storage.Like).CommittedAt)
+	require.NoError(t, catchUp(t.Context(), db.Store.DB, backlogs, func(int64) {}))
+	counts := db.counts("cat")
 	return ledger.Check(check.LikeCount{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
 }
 
@@ -235,8 +229,8 @@ func TestWritesDoNotWaitForTheProjectorsLocks(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	db.project(t)
-	storagetest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
-	require.EqualValues(t, 1, storagetest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
+	db.Write("cat", "ann", storage.Like)
+	db.project()
+	db.Exec("BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
+	require.EqualValues(t, 1, db.Write("cat", "ann", storage.Dislike).Counts.Dislikes)
 }

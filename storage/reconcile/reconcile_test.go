@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
@@ -34,17 +33,15 @@ func newJob(store *sqlstore.Store, rate int) *Job {
 }
 
 type database struct {
-	Reconciler
-	store *sqlstore.Store
-	url   string
-	conn  *pgx.Conn
+	storagetest.Database
+
+	reconciler Reconciler
 }
 
 func newDatabase(tb testing.TB) database {
 	tb.Helper()
-	url := storagetest.URL(tb)
-	store := storagetest.Open(tb, url)
-	return database{Reconciler{Store: store.DB, Actor: "test"}, store, url, storagetest.Conn(tb, url)}
+	db := storagetest.NewDatabase(tb)
+	return database{db, Reconciler{Store: db.Store.DB, Actor: "test"}}
 }
 
 func inBothModes(t *testing.T, test func(*testing.T, database)) {
@@ -54,20 +51,20 @@ func inBothModes(t *testing.T, test func(*testing.T, database)) {
 			t.Parallel()
 			db := newDatabase(t)
 			if mode == projection.Async {
-				storagetest.CountAsynchronously(t, db.store)
+				storagetest.CountAsynchronously(t, db.Store)
 			}
-			storagetest.RunJob(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+			storagetest.RunJob(t, projection.New(db.Store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
 			test(t, db)
 		})
 	}
 }
 
 // addRows inserts likes of video-0, video-1 and so on by SQL, without counting them.
-func (db database) addRows(tb testing.TB, videos, perVideo int) {
-	tb.Helper()
-	storagetest.Exec(tb, db.conn, `INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
+func (db database) addRows(videos, perVideo int) {
+	db.Helper()
+	db.Exec(`INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
 		FROM generate_series(0, $1 - 1) AS v, generate_series(1, $2) AS u ORDER BY 1`, videos, perVideo)
-	storagetest.AwaitSnapshot(tb, db.Store)
+	db.AwaitSnapshot()
 }
 
 // damages returns SQL statements that each make a video's counts wrong, with the cause that the repair should
@@ -97,7 +94,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 		var users atomic.Int64
 		// Each write is a new user's like. Removing a like would fail while the test has deleted the like's counter
 		// shard.
-		stop := storagetest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set {
+		stop := storagetest.Load(t, db.Store, 8, 5*time.Millisecond, func() storage.Set {
 			for {
 				user := int(users.Add(1))
 				if set := storagetest.Set(videos[user%len(videos)], fmt.Sprint(user), storage.Like); set.Slot < 200 {
@@ -107,17 +104,17 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 		})
 		wait.Until(t, "the load runs", func() bool { return users.Load() > 200 })
 		for video, damage := range damages() {
-			storagetest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) VALUES ($1, 201, 3, 1, 1, now()))
+			db.Exec(`WITH shard AS (INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) VALUES ($1, 201, 3, 1, 1, now()))
 				INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT u, $1, 'old-' || u, 1 + div(u, 4), 1, 201, now() FROM generate_series(1, 4) AS u`, video)
-			storagetest.Exec(t, db.conn, damage.sql, video)
+			db.Exec(damage.sql, video)
 		}
-		storagetest.AwaitSnapshot(t, db.Store)
-		require.NoError(t, newJob(db.store, 1000).checkAll(t.Context()))
+		db.AwaitSnapshot()
+		require.NoError(t, newJob(db.Store, 1000).checkAll(t.Context()))
 		stop()
-		require.Zero(t, storagetest.Drift(t, db.conn))
-		require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
+		require.Zero(t, db.Drift())
+		require.Zero(t, db.Number("SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
 		for video, damage := range damages() {
-			repairs, err := db.Repairs(t.Context(), storage.VideoID(video), Repair{}, 1)
+			repairs, err := db.reconciler.Repairs(t.Context(), storage.VideoID(video), Repair{}, 1)
 			require.NoError(t, err)
 			require.Len(t, repairs, 1, video)
 			require.Contains(t, repairs[0].Cause, damage.cause, video)
@@ -130,18 +127,18 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, db database) {
-		stop, checks := storagetest.Load(t, db.store, 64, 20*time.Millisecond, storagetest.RandomSets(20, 50)), storagetest.Size(100, 50_000)
+		stop, checks := storagetest.Load(t, db.Store, 64, 20*time.Millisecond, storagetest.RandomSets(20, 50)), storagetest.Size(100, 50_000)
 		var checkers errgroup.Group
 		checkers.SetLimit(4)
 		for i := range checks {
 			checkers.Go(func() error {
-				_, err := db.Reconcile(t.Context(), storage.VideoID(fmt.Sprint("video-", i%20)))
+				_, err := db.reconciler.Reconcile(t.Context(), storage.VideoID(fmt.Sprint("video-", i%20)))
 				return err
 			})
 		}
 		require.NoError(t, checkers.Wait())
 		t.Logf("%d checks during %d writes", checks, len(stop()))
-		require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM audits"))
+		require.Zero(t, db.Number("SELECT count(*) FROM audits"))
 	})
 }
 
@@ -150,12 +147,12 @@ func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 func repairTwice(t *testing.T) int64 {
 	t.Helper()
 	db := newDatabase(t)
-	db.addRows(t, 1, 3)
-	report, err := db.Measure(t.Context(), "video-0")
+	db.addRows(1, 3)
+	report, err := db.reconciler.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
-	require.NoError(t, db.repair(t.Context(), report))
-	_ = db.repair(t.Context(), report)
-	return storagetest.Drift(t, db.conn)
+	require.NoError(t, db.reconciler.repair(t.Context(), report))
+	_ = db.reconciler.repair(t.Context(), report)
+	return db.Drift()
 }
 
 // R50
@@ -169,13 +166,13 @@ func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) {
 func reconcileAfter(t *testing.T, damage string) error {
 	t.Helper()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "dog", "ann", storage.Like)
+	db.Write("dog", "ann", storage.Like)
 	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
-		storagetest.Write(t, db.store, "cat", "ann", reaction)
+		db.Write("cat", "ann", reaction)
 	}
-	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
-	storagetest.AwaitSnapshot(t, db.Store)
-	_, err := db.Reconcile(t.Context(), "cat")
+	db.Exec("DELETE FROM reactions WHERE video_id = 'cat';" + damage)
+	db.AwaitSnapshot()
+	_, err := db.reconciler.Reconcile(t.Context(), "cat")
 	return err
 }
 
@@ -203,29 +200,29 @@ func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it imitates a restore with TRUNCATE")
 	db := newDatabase(t)
-	db.addRows(t, 1, 3)
-	report, err := db.Measure(t.Context(), "video-0")
+	db.addRows(1, 3)
+	report, err := db.reconciler.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
-	storagetest.Exec(t, db.conn, "TRUNCATE counter_shards") // changes the database's identity, as a restore does
-	require.ErrorIs(t, db.repair(t.Context(), report), ErrIncomplete)
+	db.Exec("TRUNCATE counter_shards") // changes the database's identity, as a restore does
+	require.ErrorIs(t, db.reconciler.repair(t.Context(), report), ErrIncomplete)
 }
 
 // R32, R50
 func TestRepairUnblocksTheProjection(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
-	storagetest.Exec(t, db.conn, "DELETE FROM counter_shards")
-	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
-	storagetest.Write(t, db.store, "dog", "ann", storage.Like)
+	db.Write("cat", "ann", storage.Like)
+	require.NoError(t, projection.SetMode(t.Context(), db.Store.DB, projection.Async, func(int) {}))
+	db.Exec("DELETE FROM counter_shards")
+	db.Write("cat", "ann", storage.Dislike)
+	db.Write("dog", "ann", storage.Like)
 	// Now the repair must also subtract the dislike. No count may become negative, so the repair cannot finish until
 	// the projector has added that dislike to the count.
-	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'")
-	storagetest.RunJob(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
-	storagetest.AwaitSnapshot(t, db.Store)
-	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	db.Exec("DELETE FROM reactions WHERE video_id = 'cat'")
+	storagetest.RunJob(t, projection.New(db.Store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+	db.AwaitSnapshot()
+	require.NoError(t, newJob(db.Store, 1000).checkRecent(t.Context()))
+	require.Zero(t, db.Drift())
 }
 
 // rebuildBetweenLikes repairs the counts of a video so large that it is recounted slot by slot. A new like arrives
@@ -233,15 +230,15 @@ func TestRepairUnblocksTheProjection(t *testing.T) {
 func rebuildBetweenLikes(t *testing.T) int64 {
 	t.Helper()
 	db, likes := newDatabase(t), 0
-	db.addRows(t, 1, maxSnapshotRows)
-	db.pace = func(ctx context.Context, _ int64) error {
+	db.addRows(1, maxSnapshotRows)
+	db.reconciler.pace = func(ctx context.Context, _ int64) error {
 		likes++
-		_, err := db.store.Set(ctx, storagetest.Set("video-0", fmt.Sprint("new-", likes), storage.Like))
+		_, err := db.Store.Set(ctx, storagetest.Set("video-0", fmt.Sprint("new-", likes), storage.Like))
 		return err
 	}
-	_, err := db.Reconcile(t.Context(), "video-0")
+	_, err := db.reconciler.Reconcile(t.Context(), "video-0")
 	require.NoError(t, err)
-	return storagetest.Drift(t, db.conn)
+	return db.Drift()
 }
 
 // R50
@@ -254,12 +251,12 @@ func TestRebuildCountsLikesInSlotsAlreadyRead(t *testing.T) {
 func TestVideosListsEachVideoOnce(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	db.addRows(t, 3000, 5)
-	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
-	storagetest.AwaitSnapshot(t, db.Store)
+	db.addRows(3000, 5)
+	db.Exec("INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
+	db.AwaitSnapshot()
 	all := []storage.VideoID{""}
 	for before := 0; len(all) > before; {
-		page, err := db.Store.ListVideos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)
+		page, err := db.Store.DB.ListVideos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)
 		require.NoError(t, err)
 		before, all = len(all), append(all, page...)
 	}

@@ -19,25 +19,25 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func (db database) megabytes(tb testing.TB, table string) float64 {
-	tb.Helper()
-	return float64(storagetest.Number(tb, db.conn, "SELECT pg_total_relation_size($1)", table)) / 1e6
+func (db database) megabytes(table string) float64 {
+	db.Helper()
+	return float64(db.Number("SELECT pg_total_relation_size($1)", table)) / 1e6
 }
 
 // writePairs writes a like and its undo for each of n new users, as fast as it can.
-func (db database) writePairs(tb testing.TB, n int64) {
-	tb.Helper()
+func (db database) writePairs(n int64) {
+	db.Helper()
 	var writers errgroup.Group
 	var begun atomic.Int64
 	for range 512 {
 		writers.Go(func() (err error) {
 			for err == nil && begun.Add(1) <= n {
-				err = db.likeAndUndo(tb.Context(), rand.Text())
+				err = db.likeAndUndo(db.Context(), rand.Text())
 			}
 			return err
 		})
 	}
-	require.NoError(tb, writers.Wait())
+	require.NoError(db, writers.Wait())
 }
 
 // R23, R28
@@ -45,13 +45,13 @@ func TestSecondRoundOfLikesAndUndosReusesTheSpace(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	var peaks [2]float64
 	for round := range peaks {
-		db.writePairs(t, storagetest.Size[int64](20, 1_000_000))
-		peaks[round] = db.megabytes(t, "changes") + db.megabytes(t, "reactions") + db.megabytes(t, "idempotency")
-		db.sweep(t)
-		require.Zero(t, db.count(t))
-		storagetest.Exec(t, db.conn, "VACUUM") // in place of autovacuum
-		storagetest.Exec(t, db.conn, "SELECT txid_current()")
-		storagetest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first VACUUM emptied
+		db.writePairs(storagetest.Size[int64](20, 1_000_000))
+		peaks[round] = db.megabytes("changes") + db.megabytes("reactions") + db.megabytes("idempotency")
+		db.sweep()
+		require.Zero(t, db.count())
+		db.Exec("VACUUM") // in place of autovacuum
+		db.Exec("SELECT txid_current()")
+		db.Exec("VACUUM") // frees the index pages that the first VACUUM emptied
 	}
 	t.Logf("MB before each sweep: %.1f", peaks)
 	// Allow the tables to grow by 5% plus 1 MB. Only the run with a million users writes enough to exceed that
@@ -63,12 +63,12 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 	for name, interrupt := range interruptions() {
 		b.Run(name, func(b *testing.B) {
 			db := newDatabase(b, atOnce)
-			storagetest.Disturbance(b, db.writer, storagetest.RandomSets(20, 100_000), func() func() {
+			storagetest.Disturbance(b, db.Store, storagetest.RandomSets(20, 100_000), func() func() {
 				// The sweeper deletes old changes before tombstones. With no changes to delete, it reaches the
 				// tombstones at once.
-				storagetest.Exec(b, db.conn, "TRUNCATE changes")
+				db.Exec("TRUNCATE changes")
 				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
-				return interrupt(b, db.url, blockSweep).Kill
+				return interrupt(b, db.URL, blockSweep).Kill
 			})
 		})
 	}
@@ -80,7 +80,7 @@ func BenchmarkDeleteCost(b *testing.B) {
 	db, shares := newDatabase(b, atOnce), map[string][]float64{}
 	for range 7 {
 		began := time.Now()
-		db.writePairs(b, 50_000)
+		db.writePairs(50_000)
 		writing := time.Since(began)
 		for _, t := range db.tables {
 			began = time.Now()
@@ -129,7 +129,7 @@ func (db database) writeSteadily(ctx context.Context, writes *latencies) error {
 				user := rand.Text()
 				for _, desired := range []storage.Reaction{storage.Like, storage.None} {
 					sent := time.Now()
-					if _, err := db.writer.Set(context.WithoutCancel(ctx), keyed("video-"+user[:1], user, desired)); err != nil {
+					if _, err := db.Store.Set(context.WithoutCancel(ctx), keyed("video-"+user[:1], user, desired)); err != nil {
 						return err
 					}
 					writes.Observe(time.Since(sent).Seconds())
@@ -155,7 +155,7 @@ func BenchmarkHalfAnHour(b *testing.B) {
 		<-tick
 		writeP50, writeP99, n := writes.take()
 		sweepP50, sweepP99, _ := sweeps.take()
-		sizes := []float64{db.megabytes(b, "changes"), db.megabytes(b, "reactions"), db.megabytes(b, "idempotency")}
+		sizes := []float64{db.megabytes("changes"), db.megabytes("reactions"), db.megabytes("idempotency")}
 		megabytes = append(megabytes, sizes)
 		b.Logf("minute %d: %d changes; MB %.0f; write ms %.1f, %.1f; sweep ms %.1f, %.1f", minute, n, sizes, writeP50, writeP99, sweepP50, sweepP99)
 	}
@@ -164,5 +164,5 @@ func BenchmarkHalfAnHour(b *testing.B) {
 	for table, size := range megabytes[29] {
 		require.Less(b, size, 1.2*megabytes[19][table], "without sweeping, the factor would be 1.5")
 	}
-	require.Zero(b, storagetest.Drift(b, db.conn))
+	require.Zero(b, db.Drift())
 }

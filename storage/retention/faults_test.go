@@ -26,13 +26,13 @@ func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
 		db := newDatabase(t, atOnce)
 		require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 		require.NoError(t, db.likeAndUndo(t.Context(), "bob"))
-		interrupt(t, db.url, blockSweep)
+		interrupt(t, db.URL, blockSweep)
 		wait.Until(t, "the database has run the sweeper's last round trip", func() bool {
-			return storagetest.Number(t, db.conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
+			return db.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
 		})
-		storagetest.Exec(t, db.conn, "SELECT FROM slots FOR UPDATE NOWAIT")
-		require.Positive(t, db.count(t)[1])
-		db.sweep(t)
-		require.Zero(t, db.count(t))
+		db.Exec("SELECT FROM slots FOR UPDATE NOWAIT")
+		require.Positive(t, db.count()[1])
+		db.sweep()
+		require.Zero(t, db.count())
 	}
 }

@@ -43,25 +43,22 @@ func newSweeper(store *sqlstore.Store, lifetime time.Duration) *Sweeper {
 
 type database struct {
 	*Sweeper
-	writer *sqlstore.Store
-	url    string
-	conn   *pgx.Conn
+	storagetest.Database
 }
 
 func newDatabase(tb testing.TB, lifetime time.Duration, options ...storagetest.Option) database {
 	tb.Helper()
-	address := storagetest.URL(tb)
-	store := storagetest.Open(tb, address, append(options, func(c *sqlstore.Config) { c.Committer.KeyLifetime = lifetime })...)
-	return database{newSweeper(store, lifetime), store, address, storagetest.Conn(tb, address)}
+	db := storagetest.NewDatabase(tb, append(options, func(c *sqlstore.Config) { c.Committer.KeyLifetime = lifetime })...)
+	return database{newSweeper(db.Store, lifetime), db}
 }
 
-func (db database) sweep(tb testing.TB) {
-	tb.Helper()
+func (db database) sweep() {
+	db.Helper()
 	for more := true; more; {
-		storagetest.AwaitSnapshot(tb, db.store)
+		db.AwaitSnapshot()
 		var err error
-		more, err = db.pass(tb.Context())
-		require.NoError(tb, err)
+		more, err = db.pass(db.Context())
+		require.NoError(db, err)
 	}
 }
 
@@ -73,18 +70,18 @@ func keyed(video, user string, desired storage.Reaction) storage.Set {
 }
 
 func (db database) likeAndUndo(ctx context.Context, user string) error {
-	_, err := db.writer.Set(ctx, keyed("cat", user, storage.Like))
+	_, err := db.Store.Set(ctx, keyed("cat", user, storage.Like))
 	if err == nil {
-		_, err = db.writer.Set(ctx, keyed("cat", user, storage.None))
+		_, err = db.Store.Set(ctx, keyed("cat", user, storage.None))
 	}
 	return err
 }
 
 // count returns the number of rows in each of the tables changes, reactions and idempotency.
-func (db database) count(tb testing.TB) (rows [3]int64) {
-	tb.Helper()
+func (db database) count() (rows [3]int) {
+	db.Helper()
 	for i, table := range []string{"changes", "reactions", "idempotency"} {
-		rows[i] = storagetest.Number(tb, db.conn, "SELECT count(*) FROM "+table)
+		rows[i] = db.Number("SELECT count(*) FROM " + table)
 	}
 	return rows
 }
@@ -94,34 +91,34 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, time.Hour)
 	require.NoError(t, db.likeAndUndo(t.Context(), "old"))
-	storagetest.Write(t, db.writer, "cat", "loyal", storage.Like)
-	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
+	db.Write("cat", "loyal", storage.Like)
+	db.Exec(`UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
 		UPDATE idempotency SET expires_at = now() - INTERVAL '1 hour'`)
 	young := "young"
-	for i := 0; storagetest.Set("cat", young, storage.None).Slot != storagetest.Set("cat", "old", storage.None).Slot; i++ {
+	for i := 0; storagetest.Set("cat", young, storage.None).Slot != storagetest.SlotOf("cat", "old"); i++ {
 		young = fmt.Sprint(i)
 	}
 	require.NoError(t, db.likeAndUndo(t.Context(), young))
 	// This change is old enough to expire, but must stay: deletion stops at the unexpired change before it in the
 	// log.
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4")
-	storagetest.Exec(t, db.conn, "ANALYZE changes; ANALYZE reactions; ANALYZE idempotency")
+	db.Exec("UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4")
+	db.Exec("ANALYZE changes; ANALYZE reactions; ANALYZE idempotency")
 	for i := range db.tables {
 		// With one row per batch, a batch ends between rows with equal timestamps. The next batch must not skip such
 		// a row.
 		db.tables[i].batch = 1
 	}
 
-	db.sweep(t)
+	db.sweep()
 	for i, table := range db.tables {
-		require.EqualValues(t, 2, db.count(t)[i], table.name)
+		require.Equal(t, 2, db.count()[i], table.name)
 		require.InDelta(t, []int{3, 1, 2}[i], testutil.ToFloat64(db.deleted.WithLabelValues(table.name)), 0, table.name)
 		require.InDelta(t, 3600, testutil.ToFloat64(db.lag.WithLabelValues(table.name)), 60, table.name)
 		if !storagetest.OnCockroachDB() {
 			require.InDelta(t, []int{5, 2, 4}[i], testutil.ToFloat64(db.rows.WithLabelValues(table.name)), 0, table.name)
 		}
 	}
-	db.sweep(t)
+	db.sweep()
 	require.Zero(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
 }
 
@@ -131,15 +128,15 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 func sweepBacklog(t *testing.T, ahead int) error {
 	t.Helper()
 	db := newDatabase(t, atOnce)
-	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+	db.Write("cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
-	storagetest.Write(t, db.writer, "cat", "ann", storage.None)
+	db.Write("cat", "ann", storage.None)
 	const move = "UPDATE cursors SET next_offset = next_offset + %d WHERE name = 'counts'"
-	storagetest.Exec(t, db.conn, fmt.Sprintf(move, ahead))
-	db.sweep(t)
-	storagetest.Exec(t, db.conn, fmt.Sprintf(move, -ahead))
-	require.EqualValues(t, 1, db.count(t)[1], "the tombstone stays")
-	require.Less(t, db.count(t)[0], int64(2), "the counted change is deleted")
+	db.Exec(fmt.Sprintf(move, ahead))
+	db.sweep()
+	db.Exec(fmt.Sprintf(move, -ahead))
+	require.Equal(t, 1, db.count()[1], "the tombstone stays")
+	require.Less(t, db.count()[0], 2, "the counted change is deleted")
 	return projection.SetMode(t.Context(), db.store, projection.Sync, func(int) {})
 }
 
@@ -155,24 +152,24 @@ func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) 
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+	db.Exec("BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	var swept errgroup.Group
 	swept.Go(func() error { _, err := db.pass(t.Context()); return err })
-	storagetest.UntilBlocking(t, db.conn) // the sweeper has chosen the range to delete, and waits for the slot's lock
-	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = now() - INTERVAL '1 hour' WHERE name = 'counts'; COMMIT")
+	storagetest.UntilBlocking(t, db.Conn) // the sweeper has chosen the range to delete, and waits for the slot's lock
+	db.Exec("UPDATE cursors SET as_of = now() - INTERVAL '1 hour' WHERE name = 'counts'; COMMIT")
 	require.NoError(t, swept.Wait())
-	require.EqualValues(t, 1, db.count(t)[1])
+	require.Equal(t, 1, db.count()[1])
 }
 
 // R28
 func TestMissingHeadKeepsOnlyItsOwnLog(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
-	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
-	storagetest.Write(t, db.writer, "cat", "bob", storage.Like)
-	storagetest.Exec(t, db.conn, "DELETE FROM slots WHERE slot = (SELECT min(slot) FROM changes)")
-	db.sweep(t)
-	require.EqualValues(t, 1, db.count(t)[0])
+	db.Write("cat", "ann", storage.Like)
+	db.Write("cat", "bob", storage.Like)
+	db.Exec("DELETE FROM slots WHERE slot = (SELECT min(slot) FROM changes)")
+	db.sweep()
+	require.Equal(t, 1, db.count()[0])
 }
 
 // R28, R50
@@ -180,10 +177,10 @@ func TestTimeOfNewestDeletedChangeNeverMovesBack(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 2")
+	db.Exec("UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 2")
 	db.tables[0].batch = 1
-	db.sweep(t)
-	require.EqualValues(t, 3, storagetest.Number(t, db.conn, "SELECT max(next_offset) FROM cursors WHERE name = 'sweep_changes' AND as_of > '2001-01-01'"))
+	db.sweep()
+	require.Equal(t, 3, db.Number("SELECT max(next_offset) FROM cursors WHERE name = 'sweep_changes' AND as_of > '2001-01-01'"))
 }
 
 // R28, R50
@@ -191,8 +188,8 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	db.sweep(t)
-	ends, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{storagetest.Set("cat", "ann", storage.None).Slot})
+	db.sweep()
+	ends, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{storagetest.SlotOf("cat", "ann")})
 	require.NoError(t, err)
 	require.Equal(t, []int64{3}, ends)
 }
@@ -201,12 +198,12 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 func sweepDuringWrite(t *testing.T, db database) bool {
 	t.Helper()
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.AwaitSnapshot(t, db.store)
-	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // as a write does
+	db.AwaitSnapshot()
+	db.Exec("BEGIN; SELECT 1 FROM slots FOR UPDATE") // as a write does
 	if _, err := db.pass(t.Context()); err != nil {
 		require.ErrorContains(t, err, "lock timeout")
 	}
-	return db.count(t)[1] == 1
+	return db.count()[1] == 1
 }
 
 // R23
@@ -221,12 +218,12 @@ func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "CockroachDB deletes idempotency records by row-level TTL")
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
+	db.Exec("BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
 	storagetest.RunJob(t, db.Run)
-	storagetest.UntilBlocking(t, db.conn)
-	storagetest.Exec(t, db.conn, "COMMIT")
-	wait.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
-	require.EqualValues(t, 1, db.count(t)[2])
+	storagetest.UntilBlocking(t, db.Conn)
+	db.Exec("COMMIT")
+	wait.Until(t, "the batch has committed", func() bool { return db.count()[2] < 2 })
+	require.Equal(t, 1, db.count()[2])
 }
 
 // R22
@@ -242,7 +239,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 				swept += n
 			}
 			user := rapid.SampledFrom([]storage.UserID{"ann", "bob"}).Draw(rt, "user")
-			result, err := db.writer.Set(t.Context(), storage.Set{Video: "cat", User: user, Desired: storage.Reaction(rapid.Int16Range(0, 2).Draw(rt, "reaction"))})
+			result, err := db.Store.Set(t.Context(), storage.Set{Video: "cat", User: user, Desired: storage.Reaction(rapid.Int16Range(0, 2).Draw(rt, "reaction"))})
 			require.NoError(rt, err)
 			if result.Changed {
 				require.Greater(rt, result.Version, highest[user])
@@ -251,7 +248,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 		}
 	})
 	require.Positive(t, swept)
-	storagetest.Audit(t, db.url)
+	storagetest.Audit(t, db.URL)
 }
 
 // R28
@@ -261,24 +258,24 @@ func TestSweeperNeedsOnlyTheWriteRole(t *testing.T) {
 
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	require.NoError(t, db.writer.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
-	migratedRoles, err := db.writer.Schema.Roles(t.Context())
+	require.NoError(t, db.Store.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
+	migratedRoles, err := db.Store.Schema.Roles(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() { // roles belong to the server, so they outlive the test's database
 		roles := strings.Join(migratedRoles, ", ")
-		_, err := db.conn.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+roles+"; DROP ROLE "+roles)
+		_, err := db.Conn.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+roles+"; DROP ROLE "+roles)
 		require.NoError(t, err)
 	})
 
-	role := schema.RolePrefix(db.conn.Config().Database, "") + sqldb.WriteRole
-	storagetest.Exec(t, db.conn, "ALTER ROLE "+role+" PASSWORD 'secret'")
-	as, err := url.Parse(db.url)
+	role := schema.RolePrefix(db.Conn.Config().Database, "") + sqldb.WriteRole
+	db.Exec("ALTER ROLE " + role + " PASSWORD 'secret'")
+	as, err := url.Parse(db.URL)
 	require.NoError(t, err)
 	as.User = url.UserPassword(role, "secret")
 	db.store = storagetest.Open(t, as.String()).DB
 
-	require.Zero(t, db.shardsAfterSweep(t))
-	require.Zero(t, db.count(t))
+	require.Zero(t, db.shardsAfterSweep())
+	require.Zero(t, db.count())
 }
 
 // An idle node's sweeper sleeps until the next expiry. Each step makes another kind of row expire first.
@@ -291,7 +288,7 @@ func TestNextExpiryCoversEachKindOfRow(t *testing.T) {
 	for days, column := range []string{
 		"changes SET changed_at", "reactions SET updated_at", "idempotency SET expires_at", "counter_shards SET updated_at",
 	} {
-		storagetest.Exec(t, db.conn, "UPDATE "+column+" = now() - make_interval(days => $1)", days+1)
+		db.Exec("UPDATE "+column+" = now() - make_interval(days => $1)", days+1)
 
 		left, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[time.Duration], "retention_next_expiry", 3600, 3600)
 		require.NoError(t, err)

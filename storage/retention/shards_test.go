@@ -16,10 +16,10 @@ import (
 const countShards = "SELECT count(*) FROM counter_shards"
 
 // shardsAfterSweep sweeps the database, and returns the number of counter shards that are left.
-func (db database) shardsAfterSweep(t *testing.T) int {
-	t.Helper()
-	db.sweep(t)
-	return int(storagetest.Number(t, db.conn, countShards))
+func (db database) shardsAfterSweep() int {
+	db.Helper()
+	db.sweep()
+	return db.Number(countShards)
 }
 
 // withExpiredShard returns a database whose only counter shard has been zero long enough to be deleted. The row of
@@ -28,7 +28,7 @@ func withExpiredShard(t *testing.T) database {
 	t.Helper()
 	db := newDatabase(t, time.Hour)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.Exec(t, db.conn, "UPDATE counter_shards SET updated_at = '2000-01-01'")
+	db.Exec("UPDATE counter_shards SET updated_at = '2000-01-01'")
 	return db
 }
 
@@ -36,53 +36,53 @@ func withExpiredShard(t *testing.T) database {
 func TestShardScanIsBoundedAndResumes(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, time.Hour)
-	storagetest.Exec(t, db.conn, `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+	db.Exec(`INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 		SELECT 'cat-' || v, s, s % 2, 1 - s % 2, 1, '2000-01-01'::TIMESTAMPTZ
 		  FROM generate_series(1, 70) AS videos (v), generate_series(1, 150) AS slots (s)
 		UNION ALL VALUES ('a-young', 0, 0, 0, 1, now()), ('z-expired', 0, 0, 0, 1, '2000-01-01')`)
-	require.Equal(t, 10_502, db.shardsAfterSweep(t), "the first pass ends before z-expired")
+	require.Equal(t, 10_502, db.shardsAfterSweep(), "the first pass ends before z-expired")
 
-	db.Sweeper = newSweeper(db.writer, atOnce)
-	require.Equal(t, 10_501, db.shardsAfterSweep(t), "another sweeper continues the scan, and deletes z-expired")
-	require.Equal(t, 10_500, db.shardsAfterSweep(t), "the next scan deletes a-young")
-	require.Zero(t, storagetest.Number(t, db.conn, countShards+" WHERE likes + dislikes = 0"))
+	db.Sweeper = newSweeper(db.Store, atOnce)
+	require.Equal(t, 10_501, db.shardsAfterSweep(), "another sweeper continues the scan, and deletes z-expired")
+	require.Equal(t, 10_500, db.shardsAfterSweep(), "the next scan deletes a-young")
+	require.Zero(t, db.Number(countShards+" WHERE likes + dislikes = 0"))
 }
 
 // R28
 func TestShardIsRecreatedByReturnFromTombstone(t *testing.T) {
 	t.Parallel()
 	db := withExpiredShard(t)
-	cachedRev := storagetest.Number(t, db.conn, "SELECT rev FROM counter_shards")
-	require.Zero(t, db.shardsAfterSweep(t))
+	cachedRev := db.Number("SELECT rev FROM counter_shards")
+	require.Zero(t, db.shardsAfterSweep())
 
-	like := storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
-	require.Greater(t, like.Shard.Rev, cachedRev, "a stale cache accepts only a higher revision")
-	storagetest.Audit(t, db.url)
+	like := db.Write("cat", "ann", storage.Like)
+	require.Greater(t, like.Shard.Rev, int64(cachedRev), "a stale cache accepts only a higher revision")
+	storagetest.Audit(t, db.URL)
 }
 
 // R28, R32
 func TestShardIsRecreatedByLaggingProjector(t *testing.T) {
 	t.Parallel()
 	db := withExpiredShard(t)
-	storagetest.CountAsynchronously(t, db.writer)
-	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
-	storagetest.Write(t, db.writer, "cat", "ann", storage.Dislike)
-	require.Zero(t, db.shardsAfterSweep(t))
+	storagetest.CountAsynchronously(t, db.Store)
+	db.Write("cat", "ann", storage.Like)
+	db.Write("cat", "ann", storage.Dislike)
+	require.Zero(t, db.shardsAfterSweep())
 
 	storagetest.RunJob(t, projection.New(db.store, storage.AllSlots, db.cfg.Log, nil).Run)
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	require.Zero(t, db.Drift())
 }
 
 // R28
 func TestShardIsRecreatedByRepair(t *testing.T) {
 	t.Parallel()
 	db := withExpiredShard(t)
-	storagetest.Exec(t, db.conn, "UPDATE reactions SET reaction = 1") // the shard's zero is now wrong
-	require.Zero(t, db.shardsAfterSweep(t))
+	db.Exec("UPDATE reactions SET reaction = 1") // the shard's zero is now wrong
+	require.Zero(t, db.shardsAfterSweep())
 
 	_, err := reconcile.Reconciler{Store: db.store}.Reconcile(t.Context(), "cat")
 	require.NoError(t, err)
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	require.Zero(t, db.Drift())
 }
 
 // R28: the sweeper must skip a locked counter shard. If it waited for the lock, the test would fail with a lock
@@ -90,8 +90,8 @@ func TestShardIsRecreatedByRepair(t *testing.T) {
 func TestShardIsSkippedWhileWriteLocksIt(t *testing.T) {
 	t.Parallel()
 	db := withExpiredShard(t)
-	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM counter_shards FOR UPDATE")
-	require.Equal(t, 1, db.shardsAfterSweep(t))
+	db.Exec("BEGIN; SELECT 1 FROM counter_shards FOR UPDATE")
+	require.Equal(t, 1, db.shardsAfterSweep())
 }
 
 // driftAfterLateDeletion imitates a race: the sweeper finds an empty counter shard, a like increments the shard, and
@@ -100,11 +100,11 @@ func TestShardIsSkippedWhileWriteLocksIt(t *testing.T) {
 func driftAfterLateDeletion(t *testing.T, condition string) int64 {
 	t.Helper()
 	db := withExpiredShard(t)
-	like := storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+	like := db.Write("cat", "ann", storage.Like)
 
 	sql := strings.Replace(db.store.SQL.Text("retention_delete_shards"), condition, "", 1)
-	storagetest.Exec(t, db.conn, sql, []string{"cat"}, []storage.Slot{like.Shard.Slot}, 0.0)
-	return storagetest.Drift(t, db.conn)
+	db.Exec(sql, []string{"cat"}, []storage.Slot{like.Shard.Slot}, 0.0)
+	return db.Drift()
 }
 
 // R28

@@ -2,8 +2,6 @@ package schema_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -24,29 +22,17 @@ func deployments() map[int][]string {
 	}
 }
 
-// requireGolden compares text with a golden file. LIKEWISE_GOLDEN=write regenerates the file.
-func requireGolden(t *testing.T, name, text string) {
-	t.Helper()
-	path := filepath.Join("testdata", "schema", name)
-	if os.Getenv("LIKEWISE_GOLDEN") == "write" {
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, string(want), text, "review the difference, then regenerate %s with LIKEWISE_GOLDEN=write", path)
-}
-
 func TestSchemaMatchesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for n, regions := range deployments() {
 		spec := schema.Spec{Homes: storagetest.HomesOf(regions...), Roles: true}
 		text, err := spec.Script(sqldb.CockroachDB, "likewise")
 		require.NoError(t, err)
-		requireGolden(t, fmt.Sprintf("cockroach.%d.sql", n), text)
+		storagetest.RequireGolden(t, fmt.Sprintf("schema/cockroach.%d.sql", n), text)
 	}
 	text, err := schema.Spec{Homes: storagetest.HomesOf(deployments()[3]...), Roles: true}.Script(sqldb.PostgreSQL, "likewise")
 	require.NoError(t, err)
-	requireGolden(t, "postgres.3.sql", text)
+	storagetest.RequireGolden(t, "schema/postgres.3.sql", text)
 }
 
 func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {

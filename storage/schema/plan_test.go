@@ -55,14 +55,14 @@ func TestPlansMatchGoldenFiles(t *testing.T) {
 	layout := schema.Spec{Homes: storagetest.HomesOf("eu", "us", "ap")}.Layout(sqldb.PostgreSQL, "likewise")
 	plan, err := layout.Plan(schema.Target{Served: schema.Rebalance(layout.Served, []string{"eu", "us"})})
 	require.NoError(t, err)
-	requireGolden(t, "plan.serve.postgres.3.sql", scriptOf(plan))
+	storagetest.RequireGolden(t, "schema/plan.serve.postgres.3.sql", scriptOf(plan))
 }
 
 func requirePlan(t *testing.T, layout schema.Layout, want schema.Target, golden string) {
 	t.Helper()
 	plan, err := layout.Plan(want)
 	require.NoError(t, err)
-	requireGolden(t, golden, scriptOf(plan))
+	storagetest.RequireGolden(t, "schema/"+golden, scriptOf(plan))
 }
 
 func scriptOf(plan schema.Plan) string {

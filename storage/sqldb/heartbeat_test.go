@@ -81,16 +81,7 @@ func startHeartbeat(t *testing.T) heartbeatFixture {
 		_, err := db.query(ctx)
 		return fmt.Sprint(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		p.run(ctx)
-	}()
-	t.Cleanup(func() {
-		stop()
-		<-ended
-	})
+	go p.run(t.Context())
 	return heartbeatFixture{p, db, logs}
 }
 

@@ -29,8 +29,7 @@ func TestAuditDetectsCorruption(t *testing.T) {
 			store := storagetest.Open(t, at)
 			_, err := store.Set(t.Context(), storage.Set{Slot: 200, Video: "cat", User: "alice", Desired: storage.Like})
 			require.NoError(t, err)
-			_, err = storagetest.Conn(t, at).Exec(t.Context(), damage.sql)
-			require.NoError(t, err)
+			storagetest.Exec(t, storagetest.Conn(t, at), damage.sql)
 
 			violations := check.Log(storagetest.Final(t, at))
 			require.NotEmpty(t, violations)

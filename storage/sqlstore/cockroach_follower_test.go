@@ -19,6 +19,7 @@ import (
 	"likewise/storage/internal/counts"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
 )
 
 // readAt returns the AS OF SYSTEM TIME expressions of the count queries that contain
@@ -47,8 +48,7 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 		c.MaxClockOffset, c.Registerer, c.Log = offset, b.registry, zap.New(core)
 		c.Timeouts.Probe = sqldb.DefaultTimeouts().Probe
 	})
-	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	result := storagetest.Write(t, b.Store, "cat", "ann", storage.Like)
 	got := awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
 	require.Equal(t, storage.Follower, got.Source)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
@@ -81,7 +81,7 @@ func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
 	b.requireStatesLoggedOnce(t)
 
-	_, err = b.CountChanges(t.Context(), nil, 0)
+	_, err := b.CountChanges(t.Context(), nil, 0)
 	require.Error(t, err)
 	require.Empty(t, e.readAt(0, "sequence_number"), "a poll would block, so the store sends none")
 

@@ -40,7 +40,7 @@ func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t
 	e := onCockroach(t)
 	proxy, proxied := startProxy(t, e.url)
 	s := storagetest.Open(t, proxied)
-	reactedAt := requireSetAll(t, s, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+	reactedAt := storagetest.Write(t, s, "cat", "ann", storage.Like).CommittedAt
 	defer proxy.Arm(pgproxy.Delay(75 * time.Millisecond)).Heal()
 	requireTrips := func(page storage.Page, want ...string) {
 		t.Helper()

@@ -21,7 +21,7 @@ func (e *emulated) awaitRegionColumn(t *testing.T, s *sqlstore.Store, column str
 	t.Helper()
 	wait.Until(t, "writes filter by "+column, func() bool {
 		before := len(e.Sent())
-		requireSetAll(t, s, set("cat", "ann", storage.Like))
+		storagetest.Write(t, s, "cat", "ann", storage.Like)
 		return strings.Contains(e.sentSince(before, lockHead)[0], column+" = ")
 	})
 }
@@ -37,12 +37,10 @@ func TestCockroachWritesSucceedWithoutPlacement(t *testing.T) { // R42, R43
 		"incomplete placement": func(t *testing.T, e *emulated) func() {
 			t.Helper()
 			conn := storagetest.Conn(t, e.direct)
-			change := func(sql string) {
-				_, err := conn.Exec(t.Context(), sql)
-				require.NoError(t, err)
+			storagetest.Exec(t, conn, "DELETE FROM placements WHERE slot = 7")
+			return func() {
+				storagetest.Exec(t, conn, "INSERT INTO placements (placement, slot, region) VALUES (1, 7, 'eu')")
 			}
-			change("DELETE FROM placements WHERE slot = 7")
-			return func() { change("INSERT INTO placements (placement, slot, region) VALUES (1, 7, 'eu')") }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,8 +65,7 @@ func TestCockroachTopologyReloadsPlacement(t *testing.T) {
 	requireKnown(t, s, "ap", "eu", "us")
 	for range 2 {
 		before := len(e.Sent())
-		_, err := s.Schema.Topology(t.Context())
-		require.NoError(t, err)
+		readTopology(t, s)
 		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM likewise.placements")
 	}
 }
@@ -81,8 +78,7 @@ func TestCockroachWritesNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	likeConcurrently(t, s, "cat", "ann")
 	require.NotContains(t, strings.Join(e.sentSince(before, ""), "\n"), "home_region", "the store has not loaded the placement yet")
 
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	regions := storagetest.Regions()
 	for slot := storage.Slot(5); slot < storage.Slots; slot += 50 {
 		before := len(e.Sent())
@@ -105,25 +101,21 @@ func TestCockroachWriteRetriesAfterRegionColumnIsDropped(t *testing.T) { // R42
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	likeConcurrently(t, s, "cat", "ann")
 
 	conn := storagetest.Conn(t, e.direct)
 	tables := []string{"slots", "reactions", "counter_shards", "changes", "idempotency"}
 	for _, table := range tables {
-		_, err := conn.Exec(t.Context(), "ALTER TABLE "+table+" RENAME COLUMN home_region TO home_region_2")
-		require.NoError(t, err)
+		storagetest.Exec(t, conn, "ALTER TABLE "+table+" RENAME COLUMN home_region TO home_region_2")
 	}
 	before := len(e.Sent())
 	likeConcurrently(t, s, "cat", "bob", "cid", "dan")
 	require.NotEmpty(t, e.sentSince(before, lockHead))
-	state, err := s.SetVideoState(t.Context(), "dog", storage.VideoDisabled)
-	require.NoError(t, err)
+	state := setState(t, s, "dog", storage.VideoDisabled)
 	require.True(t, state.Changed)
 
-	_, err = conn.Exec(t.Context(), "INSERT INTO placements (placement, slot, region) SELECT 2, slot, region FROM placements WHERE placement = 1")
-	require.NoError(t, err)
+	storagetest.Exec(t, conn, "INSERT INTO placements (placement, slot, region) SELECT 2, slot, region FROM placements WHERE placement = 1")
 	e.awaitRegionColumn(t, s, "home_region_2")
 	storagetest.Audit(t, e.direct)
 }
@@ -134,11 +126,9 @@ func TestCockroachWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	conn := storagetest.Conn(t, e.direct)
-	_, err := conn.Exec(t.Context(), "UPDATE placements SET region = CASE region WHEN 'eu' THEN 'us' WHEN 'us' THEN 'ap' ELSE 'eu' END")
-	require.NoError(t, err)
+	storagetest.Exec(t, conn, "UPDATE placements SET region = CASE region WHEN 'eu' THEN 'us' WHEN 'us' THEN 'ap' ELSE 'eu' END")
 	s := e.open(t)
-	_, err = s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	before := len(e.Sent())
 	likeConcurrently(t, s, "cat", "ann")
 	heads := e.sentSince(before, lockHead)
@@ -149,9 +139,8 @@ func TestCockroachWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 
 	// If the slot's row is missing altogether, the retry without a region filter fails too, and Set returns
 	// ErrStaleMap.
-	_, err = conn.Exec(t.Context(), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "bob")))
-	require.NoError(t, err)
-	_, err = s.Set(t.Context(), set("cat", "bob", storage.Like))
+	storagetest.Exec(t, conn, "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "bob")))
+	_, err := s.Set(t.Context(), set("cat", "bob", storage.Like))
 	require.ErrorIs(t, err, storage.ErrStaleMap)
 }
 
@@ -161,13 +150,11 @@ func TestCockroachOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	lost := e.Inject(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Stall(), Applied: true})
 	reply := setAsync(t.Context(), s, set("cat", "ann", storage.Like))
 	<-lost.Triggered()
-	_, err = storagetest.Conn(t, e.direct).Exec(t.Context(), "ALTER TABLE slots RENAME COLUMN home_region TO home_region_2")
-	require.NoError(t, err)
+	storagetest.Exec(t, storagetest.Conn(t, e.direct), "ALTER TABLE slots RENAME COLUMN home_region TO home_region_2")
 	before := len(e.Sent())
 	e.ResetAll()
 	got := <-reply
@@ -191,8 +178,7 @@ func TestCockroachColdVideoIsCountedInRegionOfRow(t *testing.T) { // R42
 	sqlstore.KeepCold(s)
 	likeConcurrently(t, s, "cat", usersOf("cat", 3, 1)...)
 	require.EqualValues(t, 255, count(t, e.direct, "SELECT counter_slot FROM reactions"), "the store has not loaded the placement yet")
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	for slot := storage.Slot(0); slot < storage.Slots; slot += 51 {
 		likeConcurrently(t, s, "dog", usersOf("dog", slot, 1)...)
 	}

@@ -3,12 +3,10 @@
 package sqlstore_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/pgproxy"
@@ -59,26 +57,8 @@ func TestCockroachSerializableTransactionRestartsAfterLockWait(t *testing.T) { /
 	storagetest.Audit(t, e.direct)
 }
 
+// Twenty random runs suffice here, because TestSetAndGetFollowTheModel makes 100 such runs on PostgreSQL.
 func TestCockroachModel(t *testing.T) { // R9, R10, R22
 	t.Parallel()
-	s := open(t, onCockroach(t).url, oneWorker)
-	runs := 0
-	ctx := t.Context()
-	rapid.Check(t, func(t *rapid.T) {
-		if runs++; runs > 20 {
-			// Twenty random runs suffice here, because TestSetAndGetFollowTheModel makes 100 such runs on PostgreSQL.
-			return
-		}
-		video := storage.VideoID(fmt.Sprintf("run-%d", runs))
-		r := &register{keys: map[string]remembered{}}
-		for range rapid.IntRange(1, 15).Draw(t, "steps") {
-			checkRandomWrite(ctx, t, s, r, video, "ann")
-		}
-		state, err := s.Get(ctx, slotOf(video, "ann"), video, "ann")
-		require.NoError(t, err)
-		require.Equal(t, r.state, state)
-		recount, err := s.Recount(ctx, video)
-		require.NoError(t, err)
-		require.Equal(t, storage.Recount{Stored: tally(r.state.Reaction), Rows: tally(r.state.Reaction)}, recount)
-	})
+	checkModel(t, open(t, onCockroach(t).url, oneWorker), 20)
 }

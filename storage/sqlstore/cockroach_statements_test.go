@@ -4,7 +4,6 @@ package sqlstore_test
 
 import (
 	"fmt"
-	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -30,9 +29,8 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	ctx := t.Context()
 	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
 	require.NoError(t, s.Schema.Migrate(ctx, spec))
-	_, err := s.Schema.Topology(ctx)
-	require.NoError(t, err)
-	_, err = s.NextIncarnation(ctx, "eu-1")
+	readTopology(t, s)
+	_, err := s.NextIncarnation(ctx, "eu-1")
 	require.NoError(t, err)
 	require.NoError(t, s.DB.CheckRights(ctx))
 	for i, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.Dislike, storage.None, storage.Like} {
@@ -46,13 +44,11 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	_, err = s.GetMany(ctx, "ann", []storage.Key{{Slot: slotOf("cat", "ann"), Video: "cat"}})
 	require.NoError(t, err)
 	for _, source := range []storage.Source{storage.Follower, storage.Primary} {
-		_, err = s.CountShards(ctx, source, "cat")
-		require.NoError(t, err)
+		readCounts(t, s, source, "cat")
 		_, err = s.CountShardsOf(ctx, source, []storage.VideoID{"cat", "dog"})
 		require.NoError(t, err)
 	}
-	_, err = s.SetVideoState(ctx, "cat", storage.VideoDisabled)
-	require.NoError(t, err)
+	setState(t, s, "cat", storage.VideoDisabled)
 	requireExact(t, s, "cat", storage.Tally{Likes: 1})
 	_, err = s.Videos(ctx, "a", 10)
 	require.NoError(t, err)
@@ -60,8 +56,7 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.DB.Now(ctx)
 	require.NoError(t, err)
-	_, err = s.Schema.Layout(ctx)
-	require.NoError(t, err)
+	readLayout(t, s)
 	require.NoError(t, projection.SetMode(ctx, s.DB, projection.Async, func(int) {}))
 	require.EqualValues(t, 1, storagetest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
 	storagetest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
@@ -70,7 +65,7 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	storagetest.RunJob(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
 	require.Zero(t, storagetest.Drift(t, storagetest.Conn(t, e.direct)))
 
-	listed := listedSQL(t, spec, e.direct)
+	listed := listedSQL(t, spec, e.name(t))
 	sent := e.Sent()
 	require.Greater(t, len(sent), 40)
 	for _, sql := range sent {
@@ -81,11 +76,9 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 }
 
 // listedSQL returns the normalized SQL of every statement that statements.List lists for the database.
-func listedSQL(t *testing.T, spec schema.Spec, direct string) map[string]bool {
+func listedSQL(t *testing.T, spec schema.Spec, database string) map[string]bool {
 	t.Helper()
-	at, err := url.Parse(direct)
-	require.NoError(t, err)
-	inventory, err := statements.List(sqldb.CockroachDB, spec, strings.TrimPrefix(at.Path, "/"))
+	inventory, err := statements.List(sqldb.CockroachDB, spec, database)
 	require.NoError(t, err)
 	listed := make(map[string]bool, len(inventory))
 	for _, text := range inventory {

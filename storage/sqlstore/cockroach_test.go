@@ -87,8 +87,7 @@ func TestCockroachRestoreChangesIdentity(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	written := storagetest.Write(t, s, "cat", "ann", storage.Like)
 	require.Equal(t, s.Identity(), written.Identity)
 
 	storagetest.Exec(t, storagetest.Conn(t, e.direct), "ALTER TABLE counter_shards RENAME TO replaced; CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL)")

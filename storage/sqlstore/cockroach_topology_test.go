@@ -24,15 +24,14 @@ import (
 func fourRegions(t *testing.T) *emulated {
 	t.Helper()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu", "us", "ap", "sa"} })
-	require.NoError(t, e.open(t).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, migrate(t, e.open(t)))
 	return e
 }
 
 func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
-	layout, err := e.open(t).Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, e.open(t))
 	want := schema.Spec{Homes: storagetest.Regions()}.Layout(sqldb.CockroachDB, layout.Database)
 	require.ElementsMatch(t, []string{"eu", "us", "ap", "sa"}, layout.Cluster)
 	require.ElementsMatch(t, want.Regions, layout.Regions)
@@ -48,14 +47,13 @@ func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 			e := unmigrated(t)
 			s := e.open(t)
 			script := e.Inject(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
-			require.Error(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+			require.Error(t, migrate(t, s))
 			require.Equal(t, 1, script.Hits())
 			_, err := s.Schema.Topology(t.Context())
 			require.ErrorIs(t, err, sqldb.ErrNoSchema, "a node must not serve from an incomplete schema")
 
-			require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
-			topology, err := s.Schema.Topology(t.Context())
-			require.NoError(t, err)
+			require.NoError(t, migrate(t, s))
+			topology := readTopology(t, s)
 			require.Equal(t, storagetest.Regions(), topology.Regions)
 		})
 	}
@@ -66,12 +64,11 @@ func TestCockroachMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	e := fourRegions(t)
 	s := e.open(t)
 	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.HomesOf("sa")}))
-	layout, err := s.Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, s)
 	require.Equal(t, storagetest.Regions(), layout.Placed)
 	require.NotContains(t, layout.Regions, "sa")
 
-	err = s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
+	err := s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
 	var other *schema.SurvivalError
 	require.ErrorAs(t, err, &other)
 	require.Equal(t, schema.SurviveRegion, other.Have)
@@ -81,7 +78,7 @@ func TestCockroachMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu"} })
 	s := e.open(t)
-	err := s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+	err := migrate(t, s)
 	var missing *schema.RegionsError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, []string{"us", "ap"}, missing.Missing)
@@ -99,8 +96,7 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	e := fourRegions(t)
 	unaware, aware, admin := e.open(t), e.open(t), e.open(t)
 	for _, s := range []*sqlstore.Store{unaware, aware} {
-		_, err := s.Schema.Topology(t.Context())
-		require.NoError(t, err)
+		readTopology(t, s)
 	}
 	reactions := []storage.Reaction{storage.Like, storage.Dislike}
 	wrote := 0
@@ -111,8 +107,7 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 				got, err := s.Set(t.Context(), set("cat", user, reactions[(wrote+i)%2]))
 				require.NoError(t, err)
 				require.True(t, got.Changed, "each write switches the reaction that the other node wrote")
-				state, err := s.Get(t.Context(), slotOf("cat", user), "cat", user)
-				require.NoError(t, err)
+				state := readReaction(t, s, "cat", user)
 				require.Equal(t, got.Version, state.Version)
 			}
 		}
@@ -122,15 +117,13 @@ func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	for round := range 3 { // round 0 moves rows, round 1 drops the old columns, round 2 has no steps
 		plan := planFor(t, admin, want)
 		for _, step := range plan.Steps {
-			require.NoError(t, admin.Schema.Apply(t.Context(), schema.Plan{Steps: []schema.Step{step}}, &progressRecorder{}), step.SQL)
-			_, err := aware.Schema.Topology(t.Context()) // as a node does when it learns of a new epoch
-			require.NoError(t, err)
+			require.NoError(t, apply(t, admin, schema.Plan{Steps: []schema.Step{step}}), step.SQL)
+			readTopology(t, aware) // as a node does when it learns of a new epoch
 			write()
 		}
 		require.Equal(t, round == 2, len(plan.Steps) == 0)
 	}
-	layout, err := admin.Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, admin)
 	require.EqualValues(t, 2, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
 	require.Equal(t, want.Served, layout.Served)
@@ -147,14 +140,13 @@ func TestCockroachAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	e := fourRegions(t)
 	s := e.open(t)
 	abandoned := planFor(t, s, schema.Target{Served: storagetest.HomesOf("us", "eu"), MoveRows: true})
-	require.NoError(t, s.Schema.Apply(t.Context(), schema.Plan{Steps: abandoned.Steps[:5]}, &progressRecorder{}))
+	require.NoError(t, apply(t, s, schema.Plan{Steps: abandoned.Steps[:5]}))
 
 	want := schema.Target{Served: storagetest.HomesOf("ap", "eu"), MoveRows: true}
 	for range 2 {
-		require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, want), &progressRecorder{}))
+		require.NoError(t, apply(t, s, planFor(t, s, want)))
 	}
-	layout, err := s.Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, s)
 	require.EqualValues(t, 3, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
 	for _, table := range layout.Tables {
@@ -173,11 +165,11 @@ func TestCockroachApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	require.Contains(t, plan.Notes[0], wantNote)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	p := &cancelOnWait{stop: stop}
+	p := &progressRecorder{onWait: stop}
 	require.ErrorIs(t, s.Schema.Apply(ctx, plan, p), context.Canceled)
-	require.Equal(t, wantNote, p.waited)
-	require.Zero(t, p.begun)
-	ctx, p.stop = context.WithCancel(t.Context())
+	require.Equal(t, []string{wantNote}, p.waiting)
+	require.Empty(t, p.steps)
+	ctx, p.onWait = context.WithCancel(t.Context())
 	require.ErrorIs(t, s.Schema.Await(ctx, p), context.Canceled)
 }
 
@@ -220,20 +212,6 @@ func (e *emulated) name(t *testing.T) string {
 	return path.Base(u.Path)
 }
 
-// cancelOnWait receives progress reports and cancels a context at the first call of Waiting.
-type cancelOnWait struct {
-	stop   context.CancelFunc
-	waited string
-	begun  int
-}
-
-func (s *cancelOnWait) Waiting(changes string) {
-	s.waited = changes
-	s.stop()
-}
-
-func (s *cancelOnWait) Begin(schema.Step) { s.begun++ }
-
 func TestCockroachSchemaScriptMatchesMigrate(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
@@ -245,12 +223,10 @@ func TestCockroachSchemaScriptMatchesMigrate(t *testing.T) {
 			if strings.HasPrefix(step.SQL, "CREATE DATABASE") || strings.HasPrefix(step.SQL, "SET database") {
 				continue // the test database already exists
 			}
-			_, err := conn.Exec(t.Context(), step.SQL)
-			require.NoError(t, err, step.SQL)
+			storagetest.Exec(t, conn, step.SQL)
 		}
 	}
-	layout, err := e.open(t).Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, e.open(t))
 	require.EqualValues(t, 1, layout.Placement)
 	require.Equal(t, storagetest.Regions(), layout.Placed)
 }

@@ -62,12 +62,10 @@ func TestCockroachSetVideoStateLocksHeadsOneByOne(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	e.Inject(fakecockroach.Rule{On: "^" + lockHead, Do: fakecockroach.Fail("40001"), Skip: 100, Times: 5})
 	before := len(e.Sent())
-	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-	require.NoError(t, err)
+	setState(t, s, "cat", storage.VideoDisabled)
 	require.Len(t, e.sentSince(before, lockHead), storage.Slots+5)
 	require.Len(t, e.sentSince(before, touchHead), storage.Slots, "each head is updated, because an unreplicated lock can be lost")
 	regions := regexp.MustCompile(`home_region = '(\w+)'`)
@@ -76,7 +74,7 @@ func TestCockroachSetVideoStateLocksHeadsOneByOne(t *testing.T) {
 		seen[regions.FindStringSubmatch(statement)[1]]++
 	}
 	require.Equal(t, map[string]int{"eu": 86, "us": 85, "ap": 85}, seen)
-	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
+	_, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	var state *storage.VideoStateError
 	require.ErrorAs(t, err, &state)
 }
@@ -125,10 +123,8 @@ func TestCockroachBatchesStayWithinPipeliningLimit(t *testing.T) {
 	storagetest.Audit(t, e.direct)
 
 	conn := storagetest.Conn(t, e.url)
-	_, err := conn.Exec(t.Context(), "SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048")
-	require.NoError(t, err)
-	_, err = storagetest.Conn(t, e.direct).Exec(t.Context(), "TRUNCATE reactions, counter_shards")
-	require.NoError(t, err)
+	storagetest.Exec(t, conn, "SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048")
+	storagetest.Exec(t, storagetest.Conn(t, e.direct), "TRUNCATE reactions, counter_shards")
 	largest, warnings = likeInOneSlot(t, e)
 	require.Greater(t, largest, 32.0)
 	require.Zero(t, warnings)
@@ -186,8 +182,7 @@ func TestCockroachUnavailableRegionDoesNotFailOtherRegions(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t, oneWorker)
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	likeConcurrently(t, s, "dog", usersOf("dog", 0, 1)...)
 	lost := e.Inject(fakecockroach.Rule{On: "FROM likewise.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
 	var stalled []<-chan txn.Reply
@@ -213,19 +208,16 @@ func TestCockroachFailedTransactionKeepsConnection(t *testing.T) { // R43
 			t.Parallel()
 			e := onCockroach(t)
 			s := e.open(t)
-			users := func(from, to int) (users []storage.UserID) {
-				for i := from; i < to; i++ {
-					users = append(users, storage.UserID(fmt.Sprintf("user-%d", i)))
-				}
-				return users
+			var users []storage.UserID
+			for i := range 12 {
+				users = append(users, storage.UserID(fmt.Sprint("user-", i)))
 			}
-			opened := func(do func()) int {
-				before := s.DB.Writes.Stat().NewConnsCount()
-				do()
-				return int(s.DB.Writes.Stat().NewConnsCount() - before)
-			}
+
 			refusing := e.Inject(fakecockroach.Rule{On: "FROM likewise.slots", Do: fakecockroach.Fail(state), Times: 24})
-			require.LessOrEqual(t, opened(func() { likeConcurrently(t, s, "dog", users(0, 12)...) }), 12, "at most one connection per concurrent write")
+			before := s.DB.Writes.Stat().NewConnsCount()
+			likeConcurrently(t, s, "dog", users...)
+
+			require.LessOrEqual(t, s.DB.Writes.Stat().NewConnsCount()-before, int64(len(users)), "at most one connection per concurrent write")
 			require.Equal(t, 24, refusing.Hits())
 			storagetest.Audit(t, e.direct)
 		})

@@ -282,9 +282,8 @@ func TestOpenRefusesPostgreSQLOlderThan12(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it replaces version()")
 	text := storagetest.URL(t)
 	conn := storagetest.Conn(t, text)
-	_, err := conn.Exec(t.Context(), `CREATE FUNCTION version() RETURNS TEXT LANGUAGE sql AS $$ SELECT 'PostgreSQL 11.22 on x86_64'::TEXT $$;
+	storagetest.Exec(t, conn, `CREATE FUNCTION version() RETURNS TEXT LANGUAGE sql AS $$ SELECT 'PostgreSQL 11.22 on x86_64'::TEXT $$;
 		ALTER DATABASE `+conn.Config().Database+` SET search_path = likewise, pg_catalog`)
-	require.NoError(t, err)
-	_, err = sqlstore.Open(t.Context(), storagetest.Config(text))
+	_, err := sqlstore.Open(t.Context(), storagetest.Config(text))
 	require.ErrorContains(t, err, "PostgreSQL 11 is too old: upgrade to 12 or newer")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"likewise/storage/internal/pgsession"
-	"likewise/storage/sqldb"
 )
 
 // Connections returns the maximum number of connections that a Store opens.
@@ -22,16 +21,6 @@ func Connections(s *Store) int {
 // the Store.
 func KeepCold(s *Store) {
 	s.runner.KeepCold()
-}
-
-// Statements returns the text of every statement by the name of its file.
-func Statements() (map[string]string, error) {
-	texts, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
-	named := make(map[string]string, len(texts))
-	for name, text := range texts {
-		named[string(name)] = text
-	}
-	return named, err
 }
 
 // WithDefaults replaces the zero fields of a Config with their defaults.

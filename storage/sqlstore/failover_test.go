@@ -17,7 +17,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/internal/pgsession"
 	"likewise/storage/internal/txn"
-	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -37,7 +36,7 @@ func dedicatedServer(t *testing.T) (*postgres.Server, string) {
 	s, err := sqlstore.Open(t.Context(), storagetest.Config(primaryURL))
 	require.NoError(t, err)
 	defer s.Close()
-	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, migrate(t, s))
 	return server, primaryURL
 }
 
@@ -99,8 +98,7 @@ func unreplicatedRead(t *testing.T) (found []string) {
 	defer finish()
 	wait.Until(t, "the write is visible, or a second outcome lookup waits", func() bool {
 		lookups := lockWaits(t, conn)
-		state, err := s.Get(t.Context(), slotOf("cat", "bob"), "cat", "bob")
-		require.NoError(t, err)
+		state := readReaction(t, s, "cat", "bob")
 		if state.Version != 0 {
 			found = []string{"the write is visible, and no standby has it"}
 		}
@@ -122,7 +120,7 @@ func stalePrimaryReturns(t *testing.T) []string {
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
 	s := storagetest.Open(t, twoHosts(t, primaryURL, standby.URL("likewise")), oneWorker)
-	requireSetAll(t, s, set("cat", "ann", storage.Like))
+	storagetest.Write(t, s, "cat", "ann", storage.Like)
 	onStandby := storagetest.Conn(t, standby.URL("likewise"))
 	wait.Until(t, "the standby has the write", func() bool { return storagetest.Number(t, onStandby, "SELECT count(*) FROM reactions") == 1 })
 
@@ -130,7 +128,7 @@ func stalePrimaryReturns(t *testing.T) []string {
 	promoted, err := standby.Promote(t.Context())
 	require.NoError(t, err)
 	began := time.Now()
-	requireSetAll(t, s, set("cat", "bob", storage.Like))
+	storagetest.Write(t, s, "cat", "bob", storage.Like)
 	t.Logf("the new primary was written after %s", time.Since(began))
 	require.EqualValues(t, 2, count(t, promoted.URL("likewise"), "SELECT count(*) FROM reactions"))
 

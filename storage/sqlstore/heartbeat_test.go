@@ -9,7 +9,7 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/sqlstore"
+	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
 
@@ -25,12 +25,11 @@ func lastHeartbeat(t *testing.T, conn *pgx.Conn) (beat time.Time) {
 func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there is no heartbeat on CockroachDB")
-	texts, err := sqlstore.Statements()
+	texts, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
 	require.NoError(t, err)
 	url := storagetest.URL(t)
 	first, second, observer := storagetest.Conn(t, url), storagetest.Conn(t, url), storagetest.Conn(t, url)
-	_, err = observer.Exec(t.Context(), "INSERT INTO heartbeat (name, beat_at) VALUES ('primary', now() - INTERVAL '1 hour')")
-	require.NoError(t, err)
+	storagetest.Exec(t, observer, "INSERT INTO heartbeat (name, beat_at) VALUES ('primary', now() - INTERVAL '1 hour')")
 
 	late, err := second.Begin(t.Context())
 	require.NoError(t, err)
@@ -52,10 +51,8 @@ func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 	require.NoError(t, late.Commit(t.Context()))
 	require.Equal(t, written.UTC(), lastHeartbeat(t, observer).UTC())
 
-	_, err = observer.Exec(t.Context(), "UPDATE heartbeat SET beat_at = beat_at - INTERVAL '400 milliseconds'")
-	require.NoError(t, err)
-	_, err = second.Exec(t.Context(), texts["beat_heartbeat"])
-	require.NoError(t, err)
+	storagetest.Exec(t, observer, "UPDATE heartbeat SET beat_at = beat_at - INTERVAL '400 milliseconds'")
+	storagetest.Exec(t, second, texts["beat_heartbeat"])
 	require.True(t, lastHeartbeat(t, observer).After(written), "an old heartbeat is updated")
 }
 

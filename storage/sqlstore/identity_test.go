@@ -27,15 +27,12 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
 	s := openWithStandby(t, here, standby.URL("likewise"))
-	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	written := storagetest.Write(t, s, "cat", "ann", storage.Like)
 	require.Equal(t, written.Identity, awaitFollowerCount(t, s, "cat", written.CommittedAt).Identity)
 
 	require.NoError(t, standby.PauseReplay(t.Context()))
-	_, err = storagetest.Conn(t, here).Exec(t.Context(), "TRUNCATE counter_shards")
-	require.NoError(t, err)
-	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
+	storagetest.Exec(t, storagetest.Conn(t, here), "TRUNCATE counter_shards")
+	strong := readCounts(t, s, storage.Primary, "cat")
 	require.Equal(t, s.Identity(), strong.Identity)
 	var f findings
 	// Retry after other errors, such as a timeout: they do not show whether the store has noticed the data loss.
@@ -60,9 +57,8 @@ func standbyAfterDataLoss(t *testing.T) []string {
 func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	t.Parallel()
 	server, here := dedicatedServer(t)
-	_, err := storagetest.Conn(t, here).Exec(t.Context(), `CREATE ROLE app LOGIN PASSWORD 'app'; GRANT USAGE ON SCHEMA likewise TO app;
+	storagetest.Exec(t, storagetest.Conn(t, here), `CREATE ROLE app LOGIN PASSWORD 'app'; GRANT USAGE ON SCHEMA likewise TO app;
 		GRANT ALL ON ALL TABLES IN SCHEMA likewise TO app; REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`)
-	require.NoError(t, err)
 	limited, err := url.Parse(here)
 	require.NoError(t, err)
 	limited.User = url.UserPassword("app", "app")
@@ -73,5 +69,5 @@ func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	require.NoError(t, server.Crash(t.Context()))
 	require.NoError(t, server.Restart(t.Context()))
 	wait.Until(t, "the heartbeat notices the restart", func() bool { return s.Identity() != before })
-	requireSetAll(t, s, set("cat", "ann", storage.Like))
+	storagetest.Write(t, s, "cat", "ann", storage.Like)
 }

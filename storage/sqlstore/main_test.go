@@ -16,6 +16,7 @@ import (
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/internal/txn"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -23,15 +24,7 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// slotOf hashes a video and a user to a slot. The hash need not match the production hash, because the store never
-// computes a slot itself.
-func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
-	sum := 0
-	for _, b := range []byte(string(video) + "\x00" + string(user)) {
-		sum = sum*31 + int(b)
-	}
-	return storage.Slot(sum & 0xff)
-}
+var slotOf = storagetest.SlotOf
 
 func set(video storage.VideoID, user storage.UserID, desired storage.Reaction) storage.Set {
 	return storage.Set{Slot: slotOf(video, user), Video: video, User: user, Desired: desired}
@@ -45,8 +38,7 @@ func requireExact(t *testing.T, s *sqlstore.Store, video storage.VideoID, want s
 	require.NoError(t, err)
 	require.Equal(t, want, recount.Rows, "rows")
 	require.Equal(t, want, recount.Stored, "counter shards")
-	shown, err := s.CountShards(t.Context(), storage.Primary, video)
-	require.NoError(t, err)
+	shown := readCounts(t, s, storage.Primary, video)
 	require.Equal(t, want, sum(shown), "shown")
 }
 
@@ -86,8 +78,7 @@ func holdHead(t *testing.T, url string, slot storage.Slot) (release func()) {
 func open(t *testing.T, url string, options ...storagetest.Option) *sqlstore.Store {
 	t.Helper()
 	s := storagetest.Open(t, url, options...)
-	_, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	readTopology(t, s)
 	return s
 }
 
@@ -169,4 +160,38 @@ func anomalies(t *testing.T, url string) (found []string) {
 		found = append(found, violation.String())
 	}
 	return found
+}
+
+// migrate creates the schema for the regions eu, us and ap.
+func migrate(t *testing.T, s *sqlstore.Store) error {
+	return s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+}
+
+// readTopology also makes the store load which region stores each slot's rows.
+func readTopology(t *testing.T, s *sqlstore.Store) storage.Topology {
+	t.Helper()
+	topology, err := s.Schema.Topology(t.Context())
+	require.NoError(t, err)
+	return topology
+}
+
+func readLayout(t *testing.T, s *sqlstore.Store) schema.Layout {
+	t.Helper()
+	layout, err := s.Schema.Layout(t.Context())
+	require.NoError(t, err)
+	return layout
+}
+
+func readReaction(t *testing.T, s *sqlstore.Store, video storage.VideoID, user storage.UserID) storage.State {
+	t.Helper()
+	state, err := s.Get(t.Context(), slotOf(video, user), video, user)
+	require.NoError(t, err)
+	return state
+}
+
+func readCounts(t *testing.T, s *sqlstore.Store, source storage.Source, video storage.VideoID) storage.CountShards {
+	t.Helper()
+	shards, err := s.CountShards(t.Context(), source, video)
+	require.NoError(t, err)
+	return shards
 }

@@ -11,6 +11,7 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
 	"likewise/storage/guard"
+	"likewise/storage/storagetest"
 )
 
 // negativeControl proves that a test scenario can fail: with the listed safety checks (guards) off, the scenario must
@@ -24,7 +25,7 @@ func runNegativeControls(t *testing.T, controls map[string]negativeControl) {
 	t.Helper()
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {
-			switchOff(t, c.off...)
+			storagetest.SwitchOff(t, c.off...)
 			found := c.run(t)
 			require.NotEmpty(t, found, "the guard is off, but the scenario found no violation")
 			t.Log(found[0])
@@ -54,20 +55,11 @@ func TestWithoutGuards(t *testing.T) {
 }
 
 func TestWithoutCleanupGuardALaterLikeIsRemoved(t *testing.T) { //nolint:paralleltest // switches a guard off
-	switchOff(t, &guard.Cleanup)
+	storagetest.SwitchOff(t, &guard.Cleanup)
 	require.NoError(t, lateCleanup(t))
 }
 
 func TestWithoutClockVersionVersionsRevealADislike(t *testing.T) { //nolint:paralleltest // switches a guard off
-	switchOff(t, &guard.ClockVersion)
+	storagetest.SwitchOff(t, &guard.ClockVersion)
 	require.Equal(t, []string{"bob"}, spyOnSlots(t))
-}
-
-// switchOff disables guards until the test ends. The test must not be parallel.
-func switchOff(t *testing.T, guards ...*bool) {
-	t.Helper()
-	for _, g := range guards {
-		*g = false
-		t.Cleanup(func() { *g = true })
-	}
 }

@@ -68,11 +68,11 @@ func TestStalePageUsesStandbyOnlyIfItIsFreshEnough(t *testing.T) {
 	t.Parallel()
 	standby := storagetest.Standby(t)
 	b := newStandbyFixture(t, standby)
-	liked := requireSetAll(t, b.Store, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+	liked := storagetest.Write(t, b.Store, "cat", "ann", storage.Like).CommittedAt
 	b.awaitFresh(t)
 	require.NoError(t, standby.PauseReplay(t.Context()))
 	paused := b.asOf(t)
-	disliked := requireSetAll(t, b.Store, set("cat", "ann", storage.Dislike))[0].Result.CommittedAt
+	disliked := storagetest.Write(t, b.Store, "cat", "ann", storage.Dislike).CommittedAt
 
 	read := func(want storage.Reaction, change func(*storage.Page)) storage.Own {
 		t.Helper()

@@ -43,11 +43,11 @@ func TestPageIncludesOwnReactionWhileCounterShardsAreLocked(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, a follower read cannot find tables that were just created")
 	url := storagetest.URL(t)
 	s, locks := storagetest.Open(t, url), storagetest.Conn(t, url)
-	asOf := requireSetAll(t, s, set("cat", "bob", storage.Like))[0].Result.CommittedAt
+	asOf := storagetest.Write(t, s, "cat", "bob", storage.Like).CommittedAt
 	requirePage := func(want storage.Tally, reactions ...storage.Reaction) {
 		t.Helper()
 		for _, reaction := range reactions {
-			requireSetAll(t, s, set("cat", "ann", reaction))
+			storagetest.Write(t, s, "cat", "ann", reaction)
 		}
 		storagetest.Exec(t, locks, "BEGIN; UPDATE counter_shards SET likes = likes + 100")
 		got, err := readPage(t.Context(), s, pageOf("ann", asOf))

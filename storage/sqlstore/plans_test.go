@@ -3,7 +3,6 @@ package sqlstore_test
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage/sqldb"
-	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -20,7 +18,7 @@ import (
 func offPath() []string {
 	return []string{
 		"recount", "list_videos_of_reactions", "list_videos_of_shards", "missing_rights", "rights_warnings",
-		"read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up", "read_idle_state",
+		"read_topology", "read_known_regions", "read_columns", "find_installation", "transfer_list_made_up", "read_idle_state", "read_version", "limit_step",
 	}
 }
 
@@ -28,11 +26,6 @@ func offPath() []string {
 // statements are checked with the write pool's settings.
 func onReadConnections() []string {
 	return []string{"read_own_reactions", "read_page_reactions", "read_many_counter_shards", "read_reactions_with_counts"}
-}
-
-// ofMigrations are the statements that check or change the schema.
-func ofMigrations() []string {
-	return []string{"read_version", "read_columns", "read_index", "drop_index", "limit_step"}
 }
 
 // readRanges names SQL statements that read a range of keys on purpose, and so may filter by only some of an index's
@@ -104,8 +97,7 @@ func session(t *testing.T, url string, settings map[string]string) *pgx.Conn {
 			// This setting does not affect query plans.
 			continue
 		}
-		_, err := conn.Exec(t.Context(), "SELECT set_config($1, $2, false)", name, value)
-		require.NoError(t, err)
+		storagetest.Exec(t, conn, "SELECT set_config($1, $2, false)", name, value)
 	}
 	return conn
 }
@@ -116,8 +108,7 @@ func plan(t *testing.T, conn *pgx.Conn, name, text string) planNode {
 	t.Helper()
 	described, err := conn.Prepare(t.Context(), "describe_"+name, text)
 	require.NoError(t, err, name)
-	_, err = conn.Exec(t.Context(), "PREPARE plan_"+name+" AS "+text)
-	require.NoError(t, err, name)
+	storagetest.Exec(t, conn, "PREPARE plan_"+name+" AS "+text)
 	execute := "EXECUTE plan_" + name
 	if n := len(described.ParamOIDs); n > 0 {
 		execute += "(NULL" + strings.Repeat(", NULL", n-1) + ")"
@@ -133,18 +124,19 @@ func plan(t *testing.T, conn *pgx.Conn, name, text string) planNode {
 // rows instead of looking them up by key.
 func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]string) (found []string) {
 	t.Helper()
-	statements, err := sqlstore.Statements()
+	statements, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
 	require.NoError(t, err)
 	readConn, writeConn := session(t, url, reads), session(t, url, writes)
-	for _, name := range slices.Sorted(maps.Keys(statements)) {
-		if slices.Contains(offPath(), name) || slices.Contains(ofMigrations(), name) {
+	for statement, text := range statements {
+		name := string(statement)
+		if slices.Contains(offPath(), name) {
 			continue
 		}
 		conn := writeConn
 		if slices.Contains(onReadConnections(), name) {
 			conn = readConn
 		}
-		p := plan(t, conn, name, statements[name])
+		p := plan(t, conn, name, text)
 		if p.Cost > 1e9 {
 			found = append(found, name+": the plan uses a disabled node type")
 		}
@@ -175,11 +167,9 @@ func analyzedURL(t *testing.T) string {
 		`INSERT INTO likewise_clears SELECT to_timestamp(i), '' FROM generate_series(1, 10) AS i`,
 		`INSERT INTO likewise_cleared_reactions SELECT now(), user_id, video_id, slot, 1, 2, now() FROM reactions`,
 	} {
-		_, err := conn.Exec(t.Context(), statement)
-		require.NoError(t, err, statement)
+		storagetest.Exec(t, conn, statement)
 	}
-	_, err := conn.Exec(t.Context(), "ANALYZE")
-	require.NoError(t, err)
+	storagetest.Exec(t, conn, "ANALYZE")
 	return url
 }
 

@@ -165,11 +165,9 @@ func TestHugeCounts(t *testing.T) {
 		"over":   {{Likes: math.MaxInt64, Dislikes: math.MaxInt64}, {Likes: 1, Dislikes: math.MaxInt64}},
 	} {
 		for slot, shard := range shards {
-			_, err := conn.Exec(t.Context(), "INSERT INTO counter_shards VALUES ($1, $2, $3, $4, 1, now())", video, slot, shard.Likes, shard.Dislikes)
-			require.NoError(t, err)
+			storagetest.Exec(t, conn, "INSERT INTO counter_shards VALUES ($1, $2, $3, $4, 1, now())", video, slot, shard.Likes, shard.Dislikes)
 		}
-		read, err := s.CountShards(t.Context(), storage.Primary, video)
-		require.NoError(t, err)
+		read := readCounts(t, s, storage.Primary, video)
 		require.Len(t, read.Shards, len(shards))
 		for _, shard := range read.Shards {
 			require.Equal(t, storage.Tally{Likes: shard.Likes, Dislikes: shard.Dislikes}, shards[shard.Slot])
@@ -179,18 +177,15 @@ func TestHugeCounts(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, storage.Tally{Likes: math.MaxInt64, Dislikes: math.MaxInt64}, recount.Stored, "the sum saturates at MaxInt64")
 
-	got, err := s.Set(t.Context(), set("floats", "ann", storage.Like))
-	require.NoError(t, err)
+	got := storagetest.Write(t, s, "floats", "ann", storage.Like)
 	require.EqualValues(t, beyondFloats+1, got.Shard.Likes)
 
 	_, err = s.Set(t.Context(), set("full", "ann", storage.Like))
 	require.Error(t, err, "a write that would overflow the counter shard fails")
 	require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-	state, err := s.Get(t.Context(), slotOf("full", "ann"), "full", "ann")
-	require.NoError(t, err)
+	state := readReaction(t, s, "full", "ann")
 	require.Equal(t, storage.State{}, state, "nothing was applied")
-	_, err = s.Set(t.Context(), set("full", "ann", storage.Dislike))
-	require.NoError(t, err)
+	storagetest.Write(t, s, "full", "ann", storage.Dislike)
 }
 
 // Without a follower, the primary serves follower reads and is reported as their source.
@@ -198,8 +193,7 @@ func TestFollowerReadUsesPrimaryWithoutStandby(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "CockroachDB always has followers")
 	s := storagetest.Store(t)
-	got, err := s.CountShards(t.Context(), storage.Follower, "cat")
-	require.NoError(t, err)
+	got := readCounts(t, s, storage.Follower, "cat")
 	require.Equal(t, storage.Primary, got.Source)
 	require.False(t, s.DB.Clock().Now().Before(got.AsOf), "the store's clock follows the primary")
 }

@@ -124,28 +124,23 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	})
 	as := map[string]string{}
 	for _, role := range roles {
-		_, err := admin.Exec(t.Context(), "ALTER ROLE "+prefix+role+" PASSWORD '"+password+"'")
-		require.NoError(t, err)
+		storagetest.Exec(t, admin, "ALTER ROLE "+prefix+role+" PASSWORD '"+password+"'")
 		as[role] = modifyURL(t, at, prefix+role, "")
 	}
 
 	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) { c.FollowerURL = as[sqldb.ReadRole] })
 	require.NoError(t, store.DB.CheckRights(t.Context()))
-	_, err := store.Schema.Topology(t.Context())
-	require.NoError(t, err)
-	_, err = store.NextIncarnation(t.Context(), "eu-1")
+	readTopology(t, store)
+	_, err := store.NextIncarnation(t.Context(), "eu-1")
 	require.NoError(t, err)
 	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
 		write := set("cat", "ann", desired)
 		write.IdempotencyKey = desired.String()
 		requireSetAll(t, store, write)
 	}
-	_, err = store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-	require.NoError(t, err)
-	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-	require.NoError(t, err)
-	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
+	readReaction(t, store, "cat", "ann")
+	setState(t, store, "cat", storage.VideoDisabled)
+	readCounts(t, store, storage.Primary, "cat")
 	_, err = store.CountChanges(t.Context(), nil, 0) // reads every table that a read of counts needs
 	require.NotEqual(t, "42501", sqldb.SQLState(err), "a follower read may fail on a primary, but not for a missing right")
 	_, err = store.Recount(t.Context(), "cat")
@@ -161,8 +156,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 		sqldb.SiteRole:  {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
 	} {
 		conn := storagetest.Conn(t, as[role])
-		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off; SET search_path = likewise")
-		require.NoError(t, err)
+		storagetest.Exec(t, conn, "SET default_transaction_read_only = off; SET search_path = likewise")
 		for _, sql := range forbidden {
 			_, err := conn.Exec(t.Context(), sql)
 			require.Equal(t, "42501", sqldb.SQLState(err), "%s: %s", role, sql)

@@ -212,8 +212,7 @@ func ambiguousCommit(fault commitFault) dialectScenario {
 // Executing that write twice causes a version mismatch, so tests can detect a wrong retry.
 func conditionalWrite(t *testing.T, s *sqlstore.Store) (storage.Set, storage.Result) {
 	t.Helper()
-	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	first := storagetest.Write(t, s, "cat", "ann", storage.Like)
 	write := set("cat", "ann", storage.Dislike)
 	write.ExpectedVersion = &first.Version
 	return write, first
@@ -298,8 +297,7 @@ func abandonedCallers(t *testing.T, db database) []string {
 // missingHead deletes the head of a slot. Even a no-op write to that slot must then fail.
 func missingHead(t *testing.T, db database) []string {
 	store := open(t, db.url)
-	_, err := storagetest.Conn(t, db.direct).Exec(t.Context(), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "ann")))
-	require.NoError(t, err)
+	storagetest.Exec(t, storagetest.Conn(t, db.direct), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "ann")))
 	if _, err := store.Set(t.Context(), set("cat", "ann", storage.None)); !errors.Is(err, storage.ErrStaleMap) {
 		return []string{fmt.Sprintf("write to a missing slot: %v", err)}
 	}

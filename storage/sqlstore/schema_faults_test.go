@@ -20,6 +20,6 @@ func TestMigrateBehindTableLockTimesOutAndStoresNoVersion(t *testing.T) {
 	storagetest.Exec(t, storagetest.Conn(t, url), "UPDATE likewise_versions SET version = version - 1; DROP INDEX audits_by_time")
 	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK audits IN ROW EXCLUSIVE MODE")
 	s := storagetest.Open(t, url)
-	require.Equal(t, "55P03", sqldb.SQLState(s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})))
+	require.Equal(t, "55P03", sqldb.SQLState(migrate(t, s)))
 	require.ErrorIs(t, s.Schema.CheckVersion(t.Context()), schema.ErrSchemaTooOld)
 }

@@ -25,7 +25,7 @@ func foreignTable(table, create string) scenario {
 		conn := storagetest.Conn(t, url)
 		const relations = "SELECT count(*) FROM pg_class"
 		before := storagetest.Number(t, conn, relations)
-		err := storagetest.Open(t, url).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+		err := migrate(t, storagetest.Open(t, url))
 		isTable := storagetest.Number(t, conn, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
 		if storagetest.Number(t, conn, relations) != before || isTable && storagetest.Number(t, conn, "SELECT count(*) FROM "+table) > 0 {
 			found = append(found, "migrate changed the database")
@@ -65,7 +65,7 @@ func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 	url := storagetest.URL(t)
 	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
-	require.NoError(t, storagetest.Open(t, url).Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, migrate(t, storagetest.Open(t, url)))
 }
 
 // R47
@@ -78,7 +78,7 @@ func TestSchemaWithAnotherHashIsRefused(t *testing.T) {
 
 	storagetest.Exec(t, storagetest.Conn(t, url), "UPDATE likewise_versions SET schema_hash = 'other'")
 	require.ErrorIs(t, s.Schema.CheckVersion(t.Context()), schema.ErrSchemaDiffers)
-	require.ErrorIs(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), schema.ErrSchemaDiffers)
+	require.ErrorIs(t, migrate(t, s), schema.ErrSchemaDiffers)
 }
 
 func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
@@ -93,8 +93,7 @@ func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 		})
 	}
 	require.NoError(t, nodes.Wait())
-	topology, err := storagetest.Open(t, url).Schema.Topology(t.Context())
-	require.NoError(t, err)
+	topology := readTopology(t, storagetest.Open(t, url))
 	require.EqualValues(t, 1, topology.Epoch)
 	require.Equal(t, storagetest.HomesOf(topology.Regions[0]), topology.Regions, "the whole topology comes from one node")
 }

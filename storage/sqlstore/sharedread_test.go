@@ -23,7 +23,7 @@ type heldReads struct {
 func holdReads(t *testing.T) heldReads {
 	t.Helper()
 	h := heldReads{
-		Store: storagetest.Open(t, storagetest.URL(t), func(c *sqlstore.Config) { c.MaxConnections = 10 }),
+		Store: storagetest.Store(t, func(c *sqlstore.Config) { c.MaxConnections = 10 }),
 		ran:   make(chan []string, 10), release: make(chan struct{}, 10),
 	}
 	sqlstore.AfterSharedRead(h.Store, func(ctx context.Context, users []string) {
@@ -63,7 +63,7 @@ func TestSharedReadSeesWriteAcknowledgedBeforeCallerArrived(t *testing.T) {
 	first := h.get(t.Context(), "ann")
 	<-h.ran
 	older := sqlstore.NewestSharedRead(h.Store)
-	requireSetAll(t, h.Store, set("cat", "ann", storage.Like))
+	storagetest.Write(t, h.Store, "cat", "ann", storage.Like)
 	second := h.get(t.Context(), "ann")
 	wait.Until(t, "the second caller has arrived", func() bool {
 		return sqlstore.NewestSharedRead(h.Store) != older || sqlstore.SharedReadCallers(h.Store) == 2

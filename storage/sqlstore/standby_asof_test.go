@@ -119,8 +119,7 @@ func standbyReadsDuringWrites(readings int) scenario {
 		// The bug that this scenario looks for needs WAL replay to advance during a read on the standby. Replay waits
 		// for running reads when it has to remove dead rows. So hold a snapshot open, which keeps the primary from
 		// removing dead rows.
-		_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-		require.NoError(t, err)
+		storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 		w := &asOfChecker{LikeTracker: check.NewLikeTracker()}
 		ctx, stop := context.WithTimeout(t.Context(), wait.Timeout)
 		defer stop()

@@ -69,9 +69,7 @@ func (b standbyFixture) requireRejects(t *testing.T, state counts.FollowerState)
 
 func (b standbyFixture) asOf(t *testing.T) time.Time {
 	t.Helper()
-	got, err := b.CountShards(t.Context(), storage.Follower, "cat")
-	require.NoError(t, err)
-	return got.AsOf
+	return readCounts(t, b.Store, storage.Follower, "cat").AsOf
 }
 
 func (b standbyFixture) age(t *testing.T) time.Duration {
@@ -100,14 +98,12 @@ func TestStandbyUnderFaults(t *testing.T) {
 	t.Run("a paused standby serves counts as of the pause", func(t *testing.T) {
 		before := b.awaitFresh(t)
 		require.NoError(t, standby.PauseReplay(t.Context()))
-		result, err := b.Set(t.Context(), set("cat", "paused", storage.Like))
-		require.NoError(t, err)
+		result := storagetest.Write(t, b.Store, "cat", "paused", storage.Like)
 		b.awaitState(t, counts.FollowerPaused)
 		first := b.asOf(t)
 		wait.Until(t, "the age grows", func() bool { return b.age(t) > time.Second })
 		require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), 0.5)
-		held, err := b.CountShards(t.Context(), storage.Follower, "cat")
-		require.NoError(t, err)
+		held := readCounts(t, b.Store, storage.Follower, "cat")
 		require.Equal(t, first, held.AsOf, "the as-of does not advance while replay is paused")
 		require.False(t, held.AsOf.After(result.CommittedAt))
 		require.Equal(t, sum(before), sum(held))

@@ -31,7 +31,7 @@ func TestWithoutCacheAheadGuardCountsDisagreeWithOwnReaction(t *testing.T) { //n
 	b := newStandbyFixture(t, standby)
 	b.awaitFresh(t)
 	require.NoError(t, standby.PauseReplay(t.Context()))
-	liked := requireSetAll(t, b.Store, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+	liked := storagetest.Write(t, b.Store, "cat", "ann", storage.Like).CommittedAt
 
 	page := pageOf("ann", liked)
 	page.AllowStale = true
@@ -45,6 +45,6 @@ func TestWithoutCacheAheadGuardCountsDisagreeWithOwnReaction(t *testing.T) { //n
 	}
 	require.False(t, keepsCachedCounts())
 
-	switchOff(t, &guard.CacheAhead)
+	storagetest.SwitchOff(t, &guard.CacheAhead)
 	require.True(t, keepsCachedCounts())
 }

@@ -36,8 +36,7 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	began, err := s.DB.Now(t.Context())
 	require.NoError(t, err)
 
-	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	result := storagetest.Write(t, s, "cat", "ann", storage.Like)
 	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
 	require.Equal(t, storage.Follower, got.Source)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
@@ -56,8 +55,7 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	require.Empty(t, many[0].Shards)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(many[1]))
 
-	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
+	strong := readCounts(t, s, storage.Primary, "cat")
 	require.Equal(t, storage.Primary, strong.Source)
 }
 
@@ -118,8 +116,7 @@ func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
 	primary, primaryURL := startProxy(t, url)
 	standbyDown := standby.Arm(pgproxy.Refuse())
 	s := openWithStandby(t, primaryURL, standbyURL)
-	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
+	result := storagetest.Write(t, s, "cat", "ann", storage.Like)
 	direct := storagetest.Conn(t, storagetest.SharedStandbyURL(t, url))
 	wait.Until(t, "the write is replayed", func() bool {
 		var beat time.Time
@@ -143,10 +140,8 @@ func TestStandbyInPrimaryURLIsSkipped(t *testing.T) { // R4
 	primary := storagetest.URL(t)
 	standby := storagetest.SharedStandbyURL(t, primary)
 	s := open(t, twoHosts(t, standby, primary)+"&target_session_attrs=read-write")
-	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-	require.NoError(t, err)
+	done := storagetest.Write(t, s, "cat", "ann", storage.Like)
+	state := readReaction(t, s, "cat", "ann")
 	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without the standby's lag")
 }
 

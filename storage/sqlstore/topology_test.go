@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
@@ -14,27 +13,26 @@ import (
 
 // progressRecorder records the progress that Apply reports.
 type progressRecorder struct {
-	mu      sync.Mutex
-	steps   []string // guarded by mu
-	waiting []string // guarded by mu
+	steps, waiting []string
+	onWait         func() // may be nil
 }
 
 func (p *progressRecorder) Waiting(changes string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.waiting = append(p.waiting, changes)
+	if p.onWait != nil {
+		p.onWait()
+	}
 }
 
-func (p *progressRecorder) Begin(step schema.Step) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.steps = append(p.steps, step.SQL)
+func (p *progressRecorder) Begin(step schema.Step) { p.steps = append(p.steps, step.SQL) }
+
+func apply(t *testing.T, s *sqlstore.Store, plan schema.Plan) error {
+	return s.Schema.Apply(t.Context(), plan, &progressRecorder{})
 }
 
 func planFor(t *testing.T, s *sqlstore.Store, want schema.Target) schema.Plan {
 	t.Helper()
-	layout, err := s.Schema.Layout(t.Context())
-	require.NoError(t, err)
+	layout := readLayout(t, s)
 	plan, err := layout.Plan(want)
 	require.NoError(t, err)
 	return plan
@@ -42,75 +40,62 @@ func planFor(t *testing.T, s *sqlstore.Store, want schema.Target) schema.Plan {
 
 func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
 	t.Parallel()
-	at := storagetest.URL(t)
-	s := storagetest.Open(t, at)
-	before, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	s := storagetest.Store(t)
+	before := readTopology(t, s)
 	eu := schema.Target{Served: schema.Rebalance(before.Regions, []string{"eu"})}
 	us := schema.Target{Served: schema.Rebalance(before.Regions, []string{"us"})}
 	first, second := planFor(t, s, eu), planFor(t, s, us)
 	require.Len(t, first.Steps, 1)
 
-	require.NoError(t, s.Schema.Apply(t.Context(), first, &progressRecorder{}))
-	require.ErrorIs(t, s.Schema.Apply(t.Context(), second, &progressRecorder{}), schema.ErrTopologyChanged)
-	require.ErrorIs(t, s.Schema.Apply(t.Context(), first, &progressRecorder{}), schema.ErrTopologyChanged, "the plan was already applied")
-	after, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	require.NoError(t, apply(t, s, first))
+	require.ErrorIs(t, apply(t, s, second), schema.ErrTopologyChanged)
+	require.ErrorIs(t, apply(t, s, first), schema.ErrTopologyChanged, "the plan was already applied")
+	after := readTopology(t, s)
 	require.EqualValues(t, 2, after.Epoch)
 	require.Equal(t, eu.Served, after.Regions)
 	require.Equal(t, before.Origin, after.Origin)
 
-	require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
+	require.NoError(t, apply(t, s, planFor(t, s, us)))
 	require.Empty(t, planFor(t, s, us).Steps)
-	require.NoError(t, s.Schema.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a migration leaves the topology as it is")
-	after, err = s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	require.NoError(t, migrate(t, s), "a migration leaves the topology as it is")
+	after = readTopology(t, s)
 	require.EqualValues(t, 3, after.Epoch)
 	require.Equal(t, us.Served, after.Regions)
 }
 
 func TestConcurrentApplyHasOneWinner(t *testing.T) {
 	t.Parallel()
-	at := storagetest.URL(t)
-	s := storagetest.Open(t, at)
+	s := storagetest.Store(t)
 	targets := []schema.Target{{Served: storagetest.HomesOf("eu")}, {Served: storagetest.HomesOf("us")}, {Served: storagetest.HomesOf("ap", "us")}, {Served: storagetest.HomesOf("us", "ap")}}
 	var plans []schema.Plan
 	for _, want := range targets {
 		plans = append(plans, planFor(t, s, want))
 	}
-	var won sync.Map
-	g, ctx := errgroup.WithContext(t.Context())
+	winners := make(chan schema.Target, len(plans))
+	var operators sync.WaitGroup
 	for i, plan := range plans {
-		g.Go(func() error {
-			if err := s.Schema.Apply(ctx, plan, &progressRecorder{}); err == nil {
-				won.Store(i, true)
+		operators.Go(func() {
+			if err := apply(t, s, plan); err == nil {
+				winners <- targets[i]
 			}
-			return nil
 		})
 	}
-	require.NoError(t, g.Wait())
-	topology, err := s.Schema.Topology(t.Context())
-	require.NoError(t, err)
+	operators.Wait()
+
+	topology := readTopology(t, s)
 	require.EqualValues(t, 2, topology.Epoch)
-	winners := 0
-	for i, want := range targets {
-		if _, ok := won.Load(i); ok {
-			winners++
-			require.Equal(t, want.Served, topology.Regions)
-		}
-	}
-	require.Equal(t, 1, winners)
+	require.Len(t, winners, 1)
+	require.Equal(t, (<-winners).Served, topology.Regions)
 }
 
 func TestKnownRegionsIncludesRemovedRegions(t *testing.T) {
 	t.Parallel()
-	s := storagetest.Open(t, storagetest.URL(t))
+	s := storagetest.Store(t)
 	requireKnown(t, s, "ap", "eu", "us")
 	for _, regions := range [][]string{{"sa", "us"}, {"us"}} {
-		topology, err := s.Schema.Topology(t.Context())
-		require.NoError(t, err)
+		topology := readTopology(t, s)
 		served := schema.Rebalance(topology.Regions, regions)
-		require.NoError(t, s.Schema.Apply(t.Context(), planFor(t, s, schema.Target{Served: served}), &progressRecorder{}))
+		require.NoError(t, apply(t, s, planFor(t, s, schema.Target{Served: served})))
 		requireKnown(t, s, "ap", "eu", "sa", "us")
 	}
 }

@@ -3,6 +3,8 @@ package sqlstore_test
 import (
 	"context"
 	"fmt"
+	"math"
+	"reflect"
 	"testing"
 	"time"
 
@@ -13,17 +15,6 @@ import (
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
-
-func tally(r storage.Reaction) storage.Tally {
-	switch r {
-	case storage.Like:
-		return storage.Tally{Likes: 1}
-	case storage.Dislike:
-		return storage.Tally{Dislikes: 1}
-	default:
-		return storage.Tally{}
-	}
-}
 
 // R1, R6, R7, R21, R25: a reaction can change from each of NONE, LIKE and DISLIKE to each of the three. Every pair
 // works as a plain write, with an expected version, and with an idempotency key.
@@ -58,10 +49,9 @@ func TestNineTransitions(t *testing.T) {
 					case before.Version > 0:
 						require.Equal(t, before.Version+1, got.Version)
 					}
-					state, err := s.Get(t.Context(), slotOf(video, "ann"), video, "ann")
-					require.NoError(t, err)
+					state := readReaction(t, s, video, "ann")
 					require.Equal(t, storage.State{Reaction: desired, Version: got.Version}, state)
-					requireExact(t, s, video, tally(desired))
+					requireExact(t, s, video, desired.Tally())
 				})
 			}
 		}
@@ -83,11 +73,19 @@ type remembered struct {
 // R9, R10, R22: random calls of Set and Get return the same results from the database as from an in-memory model.
 func TestSetAndGetFollowTheModel(t *testing.T) {
 	t.Parallel()
-	s := storagetest.Store(t)
+	checkModel(t, storagetest.Store(t), math.MaxInt)
+}
+
+// checkModel compares the store with the model, in at most maxRuns of rapid's random runs.
+func checkModel(t *testing.T, s *sqlstore.Store, maxRuns int) {
 	run := 0
 	ctx := t.Context()
 	rapid.Check(t, func(t *rapid.T) {
 		run++
+		if run > maxRuns {
+			return
+		}
+
 		video := storage.VideoID(fmt.Sprintf("run-%d", run))
 		model := map[storage.UserID]*register{}
 		for range rapid.IntRange(1, 15).Draw(t, "steps") {
@@ -102,8 +100,7 @@ func TestSetAndGetFollowTheModel(t *testing.T) {
 			state, err := s.Get(ctx, slotOf(video, user), video, user)
 			require.NoError(t, err)
 			require.Equal(t, r.state, state)
-			want.Likes += tally(r.state.Reaction).Likes
-			want.Dislikes += tally(r.state.Reaction).Dislikes
+			want = want.Plus(r.state.Reaction.Tally())
 		}
 		recount, err := s.Recount(ctx, video)
 		require.NoError(t, err)
@@ -126,7 +123,7 @@ func checkRandomWrite(ctx context.Context, t *rapid.T, s *sqlstore.Store, r *reg
 	got, err := s.Set(ctx, write)
 
 	if old, ok := r.keys[write.IdempotencyKey]; ok {
-		if old.desired == write.Desired && equal(old.expected, write.ExpectedVersion) {
+		if old.desired == write.Desired && reflect.DeepEqual(old.expected, write.ExpectedVersion) {
 			require.NoError(t, err)
 			requireSameResult(t, old.result, got)
 		} else {
@@ -161,10 +158,6 @@ func (r *register) follow(t *rapid.T, write storage.Set, got storage.Result) {
 	if write.IdempotencyKey != "" {
 		r.keys[write.IdempotencyKey] = remembered{write.Desired, write.ExpectedVersion, got}
 	}
-}
-
-func equal(a, b *int64) bool {
-	return a == nil && b == nil || a != nil && b != nil && *a == *b
 }
 
 func requireSameResult(t require.TestingT, want, got storage.Result) {

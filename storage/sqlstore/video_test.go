@@ -60,8 +60,7 @@ func TestSetVideoStateForEveryPair(t *testing.T) {
 // requireVideoState requires that all reads and writes treat the video as being in state want.
 func requireVideoState(t *testing.T, s *sqlstore.Store, video storage.VideoID, want storage.VideoState) {
 	t.Helper()
-	single, err := s.CountShards(t.Context(), storage.Primary, video)
-	require.NoError(t, err)
+	single := readCounts(t, s, storage.Primary, video)
 	require.Equal(t, want, single.Video)
 	reactions, err := s.GetMany(t.Context(), "ann", []storage.Key{{Slot: slotOf(video, "ann"), Video: video}})
 	require.NoError(t, err)
@@ -95,20 +94,16 @@ func TestActivatingUnknownVideoWritesNoRow(t *testing.T) {
 func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
-	liked, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	_, err = s.Set(t.Context(), set("cat", "bob", storage.Dislike))
-	require.NoError(t, err)
+	liked := storagetest.Write(t, s, "cat", "ann", storage.Like)
+	storagetest.Write(t, s, "cat", "bob", storage.Dislike)
 	for _, state := range []storage.VideoState{storage.VideoDisabled, storage.VideoDeleted} {
 		setState(t, s, "cat", state)
 		setState(t, s, "cat", storage.VideoActive)
-		reaction, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-		require.NoError(t, err)
+		reaction := readReaction(t, s, "cat", "ann")
 		require.Equal(t, storage.State{Reaction: storage.Like, Version: liked.Version}, reaction)
 		requireExact(t, s, "cat", storage.Tally{Likes: 1, Dislikes: 1})
 	}
-	again, err := s.Set(t.Context(), set("cat", "ann", storage.None))
-	require.NoError(t, err)
+	again := storagetest.Write(t, s, "cat", "ann", storage.None)
 	require.Equal(t, liked.Version+1, again.Version)
 }
 
@@ -182,9 +177,8 @@ func TestSetVideoStateFailsOnMissingSlot(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url)
-	_, err := storagetest.Conn(t, url).Exec(t.Context(), "DELETE FROM slots WHERE slot = 99")
-	require.NoError(t, err)
-	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+	storagetest.Exec(t, storagetest.Conn(t, url), "DELETE FROM slots WHERE slot = 99")
+	_, err := s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 	require.ErrorIs(t, err, storage.ErrStaleMap, "the call fails without waiting for a deadline")
 }
 
@@ -230,8 +224,7 @@ func lateCleanup(t *testing.T) error {
 	t.Helper()
 	s := storagetest.Store(t)
 	for _, state := range []storage.VideoState{storage.VideoDeleted, storage.VideoActive, storage.VideoDeleted} {
-		_, err := s.SetVideoState(t.Context(), "cat", state)
-		require.NoError(t, err)
+		setState(t, s, "cat", state)
 		// The like succeeds only while the video is active. The two other attempts fail as expected.
 		_, _ = s.Set(t.Context(), set("cat", "ann", storage.Like))
 	}

@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/storagetest"
 )
 
 // regionNames returns n region names. The first is the primary region.
@@ -25,33 +24,11 @@ func regionNames(n int) []string {
 	return []string{"eu", "us", "ap", "sa", "af"}[:n]
 }
 
-// contiguous gives each region a range of slots.
-func contiguous(regions []string) (homes storage.SlotRegions) {
-	for slot := range homes {
-		homes[slot] = regions[slot*len(regions)/storage.Slots]
-	}
-	return homes
-}
-
 func listedStatements(t *testing.T, dialect sqldb.Dialect, regions int) []Statement {
 	t.Helper()
-	texts, err := List(dialect, schema.Spec{Homes: contiguous(regionNames(regions))}, "likewise")
+	texts, err := List(dialect, schema.Spec{Homes: storagetest.HomesOf(regionNames(regions)...)}, "likewise")
 	require.NoError(t, err)
 	return texts
-}
-
-// golden compares text with a file in testdata. It first rewrites the file if
-// LIKEWISE_GOLDEN is "write".
-func golden(t *testing.T, file, text string) {
-	t.Helper()
-	path := filepath.Join("testdata", file)
-	if os.Getenv("LIKEWISE_GOLDEN") == "write" {
-		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, string(want), text, "%s differs; LIKEWISE_GOLDEN=write regenerates it", path)
 }
 
 // R42, R45: the golden files hold the exact text of every statement that can be sent.
@@ -67,7 +44,7 @@ func TestListMatchesGoldenFiles(t *testing.T) {
 					require.NotContains(t, text.String(), "\n")
 					lines.WriteString(text.String() + "\n")
 				}
-				golden(t, fmt.Sprintf("sql/%s-%d.sql", dialect, regions), lines.String())
+				storagetest.RequireGolden(t, fmt.Sprintf("sql/%s-%d.sql", dialect, regions), lines.String())
 			})
 		}
 	}

@@ -12,6 +12,7 @@
 // [NeedsPostgreSQL] are reported as not run. With LIKEWISE_TEST_DATABASE=emulated, package
 // fakecockroach takes the place of CockroachDB.
 //
+// fixture.go bundles a test's Store and connection as a [Database].
 // load.go writes to a Store while a background job runs, and measures whether the job slows the writes.
 // job.go runs a job in a child process that a test can stop or kill.
 //

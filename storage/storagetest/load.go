@@ -30,10 +30,16 @@ func Size[T any](short, full T) T {
 	return short
 }
 
+// SlotOf equals routing.SlotOf, which storage must not import.
+func SlotOf(video storage.VideoID, user storage.UserID) storage.Slot {
+	return storage.Slot(sha256.Sum256([]byte(string(video) + "\x00" + string(user)))[0])
+}
+
 // Set builds the request that sets a user's reaction to a video, with the slot filled in.
 func Set(video, user string, desired storage.Reaction) storage.Set {
-	slot := storage.Slot(sha256.Sum256([]byte(video + "\x00" + user))[0])
-	return storage.Set{Slot: slot, Video: storage.VideoID(video), User: storage.UserID(user), Desired: desired}
+	set := storage.Set{Video: storage.VideoID(video), User: storage.UserID(user), Desired: desired}
+	set.Slot = SlotOf(set.Video, set.User)
+	return set
 }
 
 // Write commits one write.

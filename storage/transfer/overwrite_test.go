@@ -18,7 +18,7 @@ import (
 )
 
 func (db database) loadWith(im Importer, lines string) Summary {
-	im.Store = db.store
+	im.Store = db.Store
 	sum, rejected, err := importText(db.Context(), im, header+lines)
 	require.NoError(db, err)
 	require.Empty(db, rejected)
@@ -27,7 +27,7 @@ func (db database) loadWith(im Importer, lines string) Summary {
 
 // reactionOf returns the user's only reaction.
 func (db database) reactionOf(user string) storage.Reaction {
-	return storage.Reaction(storagetest.Number(db, db.conn, "SELECT coalesce(max(reaction), 0)::INT8 FROM reactions WHERE user_id = $1", user))
+	return storage.Reaction(db.Number("SELECT coalesce(max(reaction), 0)::INT8 FROM reactions WHERE user_id = $1", user))
 }
 
 // R55, R58
@@ -35,12 +35,12 @@ func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.loadWith(Importer{}, "ann,cat,-1,2024-01-01\nbob,cat,1,2024-01-01\ncy,cat,1,2024-01-01")
-	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
-	storagetest.Write(t, db.store, "cat", "undone", storage.None)
-	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
+	db.Write("cat", "undone", storage.Like)
+	db.Write("cat", "undone", storage.None)
+	_, err := erasure.Request(t.Context(), db.Store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = ''")               // the erasure is complete
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('cat', 2, 1, now())") // the video is disabled
+	db.Exec("UPDATE erasures SET user_id = ''")               // the erasure is complete
+	db.Exec("INSERT INTO videos VALUES ('cat', 2, 1, now())") // the video is disabled
 
 	const file = "ann,cat,1,2024-01-01\nbob,cat,NONE,2020-01-01\ncy,cat,1,2020-01-01\nundone,cat,1,2020-01-01\nerased,cat,1,2020-01-01"
 	const state = `SELECT (SELECT sum(version + extract(epoch FROM updated_at)::INT8) FROM reactions)::INT8 + (SELECT count(*) FROM changes)
@@ -54,20 +54,20 @@ func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
 		{Importer{Overwrite: true}, Summary{Skipped: 5}},
 		{Importer{Overwrite: true, Again: true}, Summary{Unchanged: 4, Erased: 1}},
 	} {
-		before, dry := db.number(state), step.im
+		before, dry := db.Number(state), step.im
 		dry.DryRun = true
 		require.Equal(t, step.want, db.loadWith(dry, file))
-		require.Equal(t, before, db.number(state), "a dry run stores nothing")
+		require.Equal(t, before, db.Number(state), "a dry run stores nothing")
 		require.Equal(t, step.want, db.loadWith(step.im, file))
 	}
 	require.ElementsMatch(t, []string{"ann,cat,LIKE,2024-01-01T00:00:00Z", "cy,cat,LIKE,2020-01-01T00:00:00Z", "undone,cat,LIKE,2020-01-01T00:00:00Z"},
 		slices.DeleteFunc(strings.Fields(db.export("csv")), func(line string) bool { return !strings.Contains(line, "LIKE") }))
-	require.Equal(t, 1, db.number("SELECT count(*) FROM reactions WHERE reaction = 0 AND updated_at > now() - INTERVAL '1 hour'"),
+	require.Equal(t, 1, db.Number("SELECT count(*) FROM reactions WHERE reaction = 0 AND updated_at > now() - INTERVAL '1 hour'"),
 		"retention finds only tombstones that have the time of their undo")
-	require.Zero(t, storagetest.Drift(t, db.conn))
+	require.Zero(t, db.Drift())
 
-	storagetest.Exec(t, db.conn, "DELETE FROM videos")
-	storagetest.Write(t, db.store, "cat", "ann", storage.None)
+	db.Exec("DELETE FROM videos")
+	db.Write("cat", "ann", storage.None)
 	require.Equal(t, 1, db.loadWith(Importer{Overwrite: true, Again: true}, file).Changed, "Again is a new start")
 }
 
@@ -79,9 +79,9 @@ func interruptOverwrite(t *testing.T) database {
 	db := newDatabase(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Write) { interrupt() }}, header+interruptedFile)
+	_, _, err := importText(ctx, Importer{Store: db.Store, Overwrite: true, Rate: 1, Observe: func(Write) { interrupt() }}, header+interruptedFile)
 	require.ErrorIs(t, err, context.Canceled)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
+	db.Write("cat", "ann", storage.Dislike)
 	return db
 }
 
@@ -102,13 +102,13 @@ func TestOverwriteKeepsClickAfterFirstStart(t *testing.T) {
 func TestImportNeedsAgainAfterTombstoneExpired(t *testing.T) {
 	t.Parallel()
 	db := interruptOverwrite(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.None)
-	storagetest.AwaitSnapshot(t, db.store.DB)
+	db.Write("cat", "ann", storage.None)
+	db.AwaitSnapshot()
 	sweep := retention.Config{Changes: time.Hour, Tombstones: time.Microsecond, Rate: 50_000, Slots: storage.AllSlots, Log: zap.NewNop()}
-	storagetest.RunJob(t, retention.New(db.store.DB, sweep).Run)
-	wait.Until(t, "the tombstone is deleted", func() bool { return db.number("SELECT count(*) FROM reactions") == 1 })
+	storagetest.RunJob(t, retention.New(db.Store.DB, sweep).Run)
+	wait.Until(t, "the tombstone is deleted", func() bool { return db.Number("SELECT count(*) FROM reactions") == 1 })
 
-	_, _, err := importText(t.Context(), Importer{Store: db.store, Overwrite: true}, header+interruptedFile)
+	_, _, err := importText(t.Context(), Importer{Store: db.Store, Overwrite: true}, header+interruptedFile)
 	require.ErrorIs(t, err, ErrRevives)
 	require.Equal(t, storage.None, db.reactionOf("ann"))
 

@@ -17,7 +17,7 @@ const totalsHeader = "video_id,likes,dislikes\n"
 // loadTotals imports text as a file of counts per video. report holds the import's TotalsPlan and its rejected
 // lines.
 func (db database) loadTotals(im Importer, text string) (sum Summary, report string) {
-	im.Store, im.SlotOf, im.Progress = db.store, slotOf, func(int64, int64) {}
+	im.Store, im.SlotOf, im.Progress = db.Store, storagetest.SlotOf, func(int64, int64) {}
 	im.Reject = func(line int, reason error) { report += fmt.Sprintf("%d %.9s, ", line, reason) }
 	sum, err := im.ImportTotals(db.Context(), strings.NewReader(text), func(p TotalsPlan) { report += fmt.Sprintf("+%d -%d", p.Add, p.Remove) })
 	require.NoError(db, err)
@@ -26,15 +26,15 @@ func (db database) loadTotals(im Importer, text string) (sum Summary, report str
 
 func (db database) counts(video string) [2]int {
 	where := " FROM counter_shards WHERE video_id = '" + video + "'"
-	return [2]int{db.number("SELECT coalesce(sum(likes), 0)::INT8" + where), db.number("SELECT coalesce(sum(dislikes), 0)::INT8" + where)}
+	return [2]int{db.Number("SELECT coalesce(sum(likes), 0)::INT8" + where), db.Number("SELECT coalesce(sum(dislikes), 0)::INT8" + where)}
 }
 
 // R58
 func TestTotalsAddToRealReactionsAndFollowTheLastFile(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now()), ('gone', 3, 1, now())")
+	db.Write("cat", "ann", storage.Like)
+	db.Exec("INSERT INTO videos VALUES ('closed', 2, 1, now()), ('gone', 3, 1, now())")
 	// Store reactions that the next import must correct: a gap in the numbering of the made-up users, as after an
 	// interrupted import, and a dislike by a user that should hold a like.
 	db.load(header + "§total:like:4,cat,LIKE,2020-01-01\n§total:like:2,cat,DISLIKE,2020-01-01")
@@ -60,11 +60,11 @@ func TestTotalsAddToRealReactionsAndFollowTheLastFile(t *testing.T) {
 	}
 	require.Equal(t, [2]int{4, 0}, db.counts("closed"), "a file changes only the videos that it names, and no merged total")
 
-	storagetest.AwaitSnapshot(t, db.store.DB)
-	_, err := reconcile.Reconciler{Store: db.store.DB, Actor: "test"}.Reconcile(t.Context(), "cat")
+	db.AwaitSnapshot()
+	_, err := reconcile.Reconciler{Store: db.Store.DB, Actor: "test"}.Reconcile(t.Context(), "cat")
 	require.NoError(t, err)
 	require.Equal(t, [2]int{5, 2}, db.counts("cat"), "after reconcile")
-	require.Zero(t, db.number("SELECT count(*) FROM audits"))
+	require.Zero(t, db.Number("SELECT count(*) FROM audits"))
 }
 
 // R58
@@ -73,29 +73,29 @@ func TestExportCarriesMadeUpUsersAndStates(t *testing.T) {
 	db := newDatabase(t)
 	const totals = totalsHeader + "closed,2,1\ngone,1,0"
 	db.loadTotals(Importer{}, totals)
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now()), ('gone', 3, 1, now()), ('reopened', 1, 2, now())")
+	db.Exec("INSERT INTO videos VALUES ('closed', 2, 1, now()), ('gone', 3, 1, now()), ('reopened', 1, 2, now())")
 	const states = "SELECT count(*) FROM videos WHERE (video_id, state) IN (('closed', 2), ('gone', 3))"
 	for _, format := range []string{"csv", "jsonl"} {
 		file, other := db.export(format), newDatabase(t)
-		sum, _, err := importText(t.Context(), Importer{Store: other.store, DryRun: true}, file)
+		sum, _, err := importText(t.Context(), Importer{Store: other.Store, DryRun: true}, file)
 		require.NoError(t, err)
 		require.Equal(t, 6, sum.Changed)
-		require.Zero(t, other.number(states), "after a dry run")
+		require.Zero(t, other.Number(states), "after a dry run")
 
-		poll, err := other.store.CountChanges(t.Context(), nil, 0)
+		poll, err := other.Store.CountChanges(t.Context(), nil, 0)
 		require.NoError(t, err)
 		require.Equal(t, Summary{Changed: 6}, other.load(file))
-		storagetest.AwaitSnapshot(t, other.store.DB)
-		poll, err = other.store.CountChanges(t.Context(), poll.Snapshot.Position, 6)
+		other.AwaitSnapshot()
+		poll, err = other.Store.CountChanges(t.Context(), poll.Snapshot.Position, 6)
 		require.NoError(t, err)
 		require.ElementsMatch(t, []storage.VideoID{"closed", "gone"}, poll.Reload, "nodes learn of the imported states")
 
-		require.Equal(t, 2, other.number(states))
+		require.Equal(t, 2, other.Number(states))
 		sum, _ = other.loadTotals(Importer{}, totals)
 		require.Equal(t, Summary{Unchanged: 3, Rejected: 1}, sum)
 	}
 	db.load(header+",reopened,DELETED,\n,closed,DISABLED,\nann,cat,DELETED,\n§total:like:01,cat,LIKE,", "4 reaction: ", "5 user_id: w", "2 the video ")
-	require.Equal(t, 1, db.number("SELECT state FROM videos WHERE video_id = 'reopened'"), "a stored state wins")
+	require.Equal(t, 1, db.Number("SELECT state FROM videos WHERE video_id = 'reopened'"), "a stored state wins")
 }
 
 // BenchmarkTotals imports totals, and a file with a line for each of their likes. Each video has 100 likes.
@@ -118,7 +118,7 @@ func BenchmarkTotals(b *testing.B) {
 				db := newDatabase(b)
 				b.StartTimer()
 				load(db)
-				require.Equal(b, likes, db.number("SELECT sum(likes)::INT8 FROM counter_shards"))
+				require.Equal(b, likes, db.Number("SELECT sum(likes)::INT8 FROM counter_shards"))
 			}
 			b.ReportMetric(float64(b.N*likes)/b.Elapsed().Seconds(), "likes/s")
 		})

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
@@ -47,34 +46,20 @@ func largeFile() string {
 	return string(file)
 }
 
-func slotOf(v storage.VideoID, u storage.UserID) storage.Slot {
-	return storagetest.Set(string(v), string(u), 0).Slot
-}
-
 func importText(ctx context.Context, im Importer, text string) (sum Summary, rejected []string, err error) {
-	im.SlotOf = slotOf
+	im.SlotOf = storagetest.SlotOf
 	im.Reject = func(line int, reason error) { rejected = append(rejected, fmt.Sprintf("%d %.10s", line, reason)) }
 	im.Progress = func(int64, int64) {}
 	sum, err = im.Import(ctx, io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))))
 	return sum, rejected, err
 }
 
-type database struct {
-	testing.TB
-	url   string
-	store *sqlstore.Store
-	conn  *pgx.Conn
-}
+type database struct{ storagetest.Database }
 
-func newDatabase(tb testing.TB) database {
-	url := storagetest.URL(tb)
-	return database{tb, url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
-}
-
-func (db database) number(sql string) int { return int(storagetest.Number(db, db.conn, sql)) }
+func newDatabase(tb testing.TB) database { return database{storagetest.NewDatabase(tb)} }
 
 func (db database) load(text string, wantRejected ...string) Summary {
-	sum, rejected, err := importText(db.Context(), Importer{Store: db.store}, text)
+	sum, rejected, err := importText(db.Context(), Importer{Store: db.Store}, text)
 	require.NoError(db, err)
 	require.Equal(db, wantRejected, rejected)
 	return sum
@@ -82,8 +67,8 @@ func (db database) load(text string, wantRejected ...string) Summary {
 
 func (db database) export(format string) string {
 	var out strings.Builder
-	storagetest.AwaitSnapshot(db, db.store.DB)
-	require.NoError(db, ExportAll(db.Context(), db.store, &out, format, func() {}))
+	db.AwaitSnapshot()
+	require.NoError(db, ExportAll(db.Context(), db.Store, &out, format, func() {}))
 	return out.String()
 }
 
@@ -91,19 +76,19 @@ func (db database) export(format string) string {
 func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
-	storagetest.Write(t, db.store, "cat", "undone", storage.None)
-	_, err := erasure.Request(t.Context(), db.store.DB, "erased", func(erasure.Receipt) {})
+	db.Write("cat", "undone", storage.Like)
+	db.Write("cat", "undone", storage.None)
+	_, err := erasure.Request(t.Context(), db.Store.DB, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
 	require.Equal(t, Summary{Unchanged: 1, Lost: 1, Erased: 1}, db.load(file))
-	storagetest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
+	db.Exec("DELETE FROM reactions") // the sweeper deletes the tombstone
 	require.Equal(t, Summary{Skipped: 2}, db.load(file))
 	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01T00:00:00+0200", "1,2020-06-01 00:00:00", "-1,2022-01-01\nann,cat,1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
 		db.load(header + "ann,cat," + line)
 	}
 	require.Equal(t, header+"ann,cat,LIKE,2022-01-01T00:00:00Z\n", db.export("csv"))
-	require.Zero(t, db.number(fmt.Sprintf("SELECT count(*) FROM changes WHERE cause IS DISTINCT FROM CASE user_id WHEN 'ann' THEN %d END", storage.CauseImport)),
+	require.Zero(t, db.Number(fmt.Sprintf("SELECT count(*) FROM changes WHERE cause IS DISTINCT FROM CASE user_id WHEN 'ann' THEN %d END", storage.CauseImport)),
 		"only the imported changes have the cause import")
 }
 
@@ -112,29 +97,29 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	db, failed := newDatabase(t), make(chan error, 1)
-	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+	db.Exec("BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	go func() {
-		_, _, err := importText(t.Context(), Importer{Store: db.store}, header+"ann,cat,1,2020-01-01")
+		_, _, err := importText(t.Context(), Importer{Store: db.Store}, header+"ann,cat,1,2020-01-01")
 		failed <- err
 	}()
-	storagetest.UntilBlocking(t, db.conn)
-	_, err := erasure.Request(t.Context(), db.store.DB, "ann", func(erasure.Receipt) {})
+	storagetest.UntilBlocking(t, db.Conn)
+	_, err := erasure.Request(t.Context(), db.Store.DB, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
-	storagetest.Exec(t, db.conn, "ROLLBACK")
+	storagetest.Exec(t, storagetest.Conn(t, db.URL), "UPDATE erasures SET user_id = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
+	db.Exec("ROLLBACK")
 	require.ErrorContains(t, <-failed, "restored")
-	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
+	require.Equal(t, 1, db.Number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
 
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = ''") // as if the import was killed before it restarted the erasure
+	db.Exec("UPDATE erasures SET user_id = ''") // as if the import was killed before it restarted the erasure
 	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,cat,1,2020-01-01"))
-	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
+	require.Equal(t, 1, db.Number("SELECT count(*) FROM erasures WHERE user_id = 'ann'"))
 }
 
 // R58
 func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 3, 1, now())")
+	db.Exec("INSERT INTO videos VALUES ('closed', 3, 1, now())")
 	db.load("\uFEFF"+`id,value,item_id,user_id,created_at
 1,-1,"a,b","Zoë ""/""",2020-01-01 12:00:00.5+02
 2,0,cat,ann,2020-01-01
@@ -151,7 +136,7 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 {"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 reaction: ")
 	// Leave video states out of the export. An import gives them new timestamps, so the compared exports would
 	// differ.
-	storagetest.Exec(t, db.conn, "DELETE FROM videos")
+	db.Exec("DELETE FROM videos")
 	want := db.export("csv")
 	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
 	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")
@@ -160,6 +145,6 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 		require.Equal(t, Summary{Changed: 2}, other.load(db.export(format)))
 		require.Equal(t, want, other.export("csv"))
 	}
-	_, _, err := importText(t.Context(), Importer{Store: db.store}, "ann,cat,1,2020-01-01")
+	_, _, err := importText(t.Context(), Importer{Store: db.Store}, "ann,cat,1,2020-01-01")
 	require.ErrorIs(t, err, ErrFormat)
 }

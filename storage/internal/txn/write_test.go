@@ -2,6 +2,7 @@ package txn
 
 import (
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -85,11 +86,11 @@ func TestRepeatedRowsDetectsDuplicate(t *testing.T) {
 func repeatedRows(query *pgx.QueuedQuery) (repeated []string) {
 	for _, call := range sqltext.Unnested(query.SQL) {
 		seen := map[string]bool{}
-		for i := range lengthOf(query.Arguments[0]) {
+		for i := range reflect.ValueOf(query.Arguments[0]).Len() {
 			var id strings.Builder
 			for column, name := range call.Names {
 				if slices.Contains(keyColumnsOf(call), name) {
-					fmt.Fprintf(&id, "%s=%v ", name, elementOf(query.Arguments[parameterOf(call, column)], i))
+					fmt.Fprintf(&id, "%s=%v ", name, reflect.ValueOf(query.Arguments[parameterOf(call, column)]).Index(i))
 				}
 			}
 			if id.Len() > 0 && seen[id.String()] {
@@ -118,28 +119,6 @@ func parameterOf(call sqltext.Unnest, column int) int {
 	var n int
 	_, _ = fmt.Sscanf(call.Parameters[column], "$%d", &n)
 	return n - 1
-}
-
-func lengthOf(list any) int {
-	switch list := list.(type) {
-	case []int64:
-		return len(list)
-	case []string:
-		return len(list)
-	default:
-		return 0
-	}
-}
-
-func elementOf(list any, i int) any {
-	switch list := list.(type) {
-	case []int64:
-		return list[i]
-	case []string:
-		return list[i]
-	default:
-		return nil
-	}
 }
 
 // Each argument must have the type that the statement casts it to, such as INT8[] for slots.
