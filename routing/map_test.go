@@ -29,19 +29,6 @@ func setState(nodes []Node, region Region, s State) []Node {
 	return nodes
 }
 
-// R40, R43
-func TestMapServesASlotInItsHomeRegion(t *testing.T) {
-	t.Parallel()
-	m := NewMap(threeRegions(t), sixNodes())
-	for s := range Slots {
-		home := m.Topology().Home(Slot(s))
-		require.Equal(t, home, m.Serving(Slot(s)))
-		node, ok := m.HomeNode(Slot(s))
-		require.True(t, ok)
-		require.Equal(t, home, node.Region)
-	}
-}
-
 func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	t.Parallel()
 	for _, state := range []State{Joining, Leaving, Dead} {
@@ -62,6 +49,7 @@ func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	}
 }
 
+// R40, R43
 func TestRouteListsEachReadyNodeOnceGroupedByRegion(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -84,7 +72,11 @@ func TestRouteListsEachReadyNodeOnceGroupedByRegion(t *testing.T) {
 		}
 		regions = slices.Compact(regions)
 		require.Len(t, regions, len(m.ready), "the nodes of a region are adjacent")
-		if len(regions) > 0 {
+
+		home, hasHome := m.HomeNode(s)
+		require.Equal(t, len(route) > 0, hasHome)
+		if hasHome {
+			require.Equal(t, route[0], home)
 			require.Equal(t, regions[0], m.Serving(s))
 			require.Equal(t, len(m.ready[topology.Home(s)]) > 0, regions[0] == topology.Home(s))
 			require.Equal(t, len(m.ready["x"]) > 0, regions[len(regions)-1] == "x", "a region without slots comes last")
@@ -93,25 +85,6 @@ func TestRouteListsEachReadyNodeOnceGroupedByRegion(t *testing.T) {
 		}
 		require.Equal(t, route, m.Route(s))
 	})
-}
-
-func TestMapWithoutNodesHasNoHomeNode(t *testing.T) {
-	t.Parallel()
-	m := NewMap(threeRegions(t), nil)
-	_, ok := m.HomeNode(3)
-	require.False(t, ok)
-	require.Empty(t, m.Route(3))
-}
-
-func TestSingleNodeIsTheHomeNodeOfEverySlot(t *testing.T) {
-	t.Parallel()
-	m := SingleNode(threeRegions(t), Node{Name: "only", Region: "b"})
-	for s := range Slots {
-		node, ok := m.HomeNode(Slot(s))
-		require.True(t, ok)
-		require.Equal(t, "only", node.Name)
-		require.Equal(t, Region("b"), m.Serving(Slot(s)))
-	}
 }
 
 func TestNewMapCopiesAndSortsNodes(t *testing.T) {

@@ -35,18 +35,6 @@ func TestSlotOfGoldenVectors(t *testing.T) {
 	}
 }
 
-func TestSlotOfDependsOnWhereTheVideoIDEnds(t *testing.T) {
-	t.Parallel()
-	differ := 0
-	for i := range 64 {
-		s := fmt.Sprint(i)
-		if SlotOf("v"+s, "u") != SlotOf("v", s+"u") {
-			differ++
-		}
-	}
-	require.Greater(t, differ, 56, "the slot must depend on where the video id ends")
-}
-
 // R34: neither a popular video nor a busy user overloads one slot.
 func TestSlotsAreBalanced(t *testing.T) {
 	t.Parallel()

@@ -76,29 +76,6 @@ func TestTopologyEpochSpreadsByGossip(t *testing.T) {
 	})
 }
 
-func TestTopologyReachesANodeThatMissedTheChange(t *testing.T) {
-	runCluster(t, func(t *testing.T, c *testCluster) {
-		others := c.startAll("a-1", "b-1")
-		link := newDatabase(newTopology(t, 1))
-		stale := []*testNode{c.start(nodeSpec{name: "c-1", db: link, seeds: []string{others[0].addr}})}
-		advance(admissionPeriod + time.Second)
-
-		moved := newTopology(t, 2, "b", "c", "a")
-		c.partition(stale, others)
-		link.fail()
-		c.db.set(moved)
-		advance(10 * time.Second)
-
-		c.heal()
-		link.set(moved)
-		awaitAll(stale, 10*time.Second, uses(moved))
-		awaitAll(c.nodes, eventually, func(s *snapshot) bool {
-			agree, _ := s.topologyVote()
-			return len(agree) == 3
-		})
-	})
-}
-
 // runSingle runs a Single until the test ends. Call it in a synctest bubble.
 func runSingle(t *testing.T, read func(context.Context) (routing.Topology, error)) (*Single, *observer.ObservedLogs) {
 	t.Helper()

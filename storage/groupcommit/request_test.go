@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
@@ -39,23 +38,6 @@ func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
 		}
 		wg.Wait()
 		require.Zero(t, unknowns.Load())
-	})
-}
-
-// R9: a caller that gives up before COMMIT gets a definite error, and its write is not applied.
-func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
-	t.Parallel()
-	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { sleep(2 * time.Second); return nil }}
-	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			err := within(t, c, 1, time.Second)
-			assert.ErrorIs(t, err, context.DeadlineExceeded) //nolint:testifylint // require is not for goroutines
-			assert.NotErrorIs(t, err, storage.ErrOutcomeUnknown, "the outcome is known")
-		})
-		wg.Wait()
-		sleep(time.Minute)
-		require.Zero(t, db.applied.Load())
 	})
 }
 

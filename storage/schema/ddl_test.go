@@ -71,37 +71,6 @@ func TestPlansCoverAllRegionalByRowTables(t *testing.T) {
 	require.Equal(t, schema.SlotColumns(), placed)
 }
 
-func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
-	t.Parallel()
-	branch := regexp.MustCompile(`(?:WHEN slot <= (\d+) THEN|ELSE) '([^']+)'`)
-	for _, regions := range deployments() {
-		homes := storagetest.HomesOf(regions...)
-		homes[7] = regions[len(regions)-1] // no longer contiguous
-		steps, err := schema.Spec{Homes: homes}.Statements(sqldb.CockroachDB, "likewise")
-		require.NoError(t, err)
-		var branches [][]string
-		for _, step := range steps {
-			if strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS likewise.slots") {
-				branches = branch.FindAllStringSubmatch(step.SQL, -1)
-			}
-		}
-		for slot, want := range homes {
-			require.Equal(t, want, regionBy(branches, slot))
-		}
-	}
-}
-
-// regionBy returns the region that the parsed branches of an SQL CASE expression select for slot.
-func regionBy(branches [][]string, slot int) string {
-	for _, b := range branches {
-		var last int
-		if _, err := fmt.Sscan(b[1], &last); err != nil || slot <= last { // ELSE has no upper bound
-			return b[2]
-		}
-	}
-	return ""
-}
-
 func TestInvalidSchemaIsRejected(t *testing.T) {
 	t.Parallel()
 	three := storagetest.HomesOf("a", "b", "c")

@@ -155,7 +155,7 @@ func TestPlanResumesAfterAnyStep(t *testing.T) {
 }
 
 func drawHomes(t *rapid.T, label string) (homes storage.SlotRegions) {
-	regions := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"eu", "us", "ap", "sa"}), 1, 4, rapid.ID).Draw(t, label)
+	regions := rapid.SliceOfN(rapid.SampledFrom([]string{"eu", "us", "ap", "sa"}), 1, 6).Draw(t, label) // a region may get several ranges
 	return storagetest.HomesOf(regions...)
 }
 
@@ -280,6 +280,17 @@ func evaluate(expression string) (homes storage.SlotRegions) {
 		homes[slot] = regionBy(branches, slot)
 	}
 	return homes
+}
+
+// regionBy returns the region that the parsed branches of an SQL CASE expression select for slot.
+func regionBy(branches [][]string, slot int) string {
+	for _, b := range branches {
+		var last int
+		if _, err := fmt.Sscan(b[1], &last); err != nil || slot <= last { // ELSE has no upper bound
+			return b[2]
+		}
+	}
+	return ""
 }
 
 func number(text string) int64 {

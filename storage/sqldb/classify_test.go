@@ -92,6 +92,7 @@ func TestClassifySQLStates(t *testing.T) {
 			require.Equal(t, Unknown, Classify(err, Committed), "after COMMIT was answered")
 			require.Equal(t, c.state == "42703", IsStalePlacement(err))
 			require.Equal(t, c.state == "57P01", IsShutdown(err))
+			require.Equal(t, c.state == "55P03", IsLockTimeout(err))
 		})
 	}
 }
@@ -228,22 +229,10 @@ func TestClassifyBrokenConnections(t *testing.T) {
 	}
 }
 
-func TestClassifyFailedConnect(t *testing.T) {
-	t.Parallel()
-	_, err := pgx.Connect(t.Context(), "postgres://ann@127.0.0.1:1/likewise?sslmode=disable")
-	var refused *pgconn.ConnectError
-	require.ErrorAs(t, err, &refused)
-	require.Equal(t, Outage, Classify(err, BeforeCommit))
-}
-
 func query(ctx context.Context, conn *pgx.Conn) error {
-	return conn.SendBatch(ctx, oneQuery()).Close()
-}
-
-func oneQuery() *pgx.Batch {
 	batch := &pgx.Batch{}
 	batch.Queue("COMMIT")
-	return batch
+	return conn.SendBatch(ctx, batch).Close()
 }
 
 // waitForEnd ignores the client's messages until the client ends the session.
@@ -287,13 +276,6 @@ func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) s
 		<-ended
 	})
 	return ln.Addr().String()
-}
-
-func TestClassifyLockTimeout(t *testing.T) {
-	t.Parallel()
-	require.True(t, IsLockTimeout(fmt.Errorf("lock and read: %w", &pgconn.PgError{Code: "55P03"})))
-	require.False(t, IsLockTimeout(&pgconn.PgError{Code: "40P01"}), "a deadlock is not a lock timeout")
-	require.False(t, IsLockTimeout(errors.New("the connection broke")))
 }
 
 func TestClassifyUnsupportedFunctions(t *testing.T) {
@@ -355,5 +337,6 @@ func TestRecordPollLogsRefusedLoginInsteadOfTheJob(t *testing.T) {
 		require.Equal(t, want, lines.Len(), err)
 		require.Equal(t, SQLState(cause) != "53300", IsRejection(err), err)
 		require.False(t, IsInvalidRow(err), err)
+		require.Equal(t, SQLState(cause) != "28P01", Classify(err, BeforeCommit) == Outage, err)
 	}
 }

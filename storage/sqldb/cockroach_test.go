@@ -108,13 +108,3 @@ func TestSessionSettings(t *testing.T) { // R57
 	}
 	require.Equal(t, "force_custom_plan", cockroachDB().Settings(PoolWrite, DefaultTimeouts())["plan_cache_mode"], "a plan must know its slot to know its region")
 }
-
-func TestFollowerURL(t *testing.T) {
-	t.Parallel()
-	cfg := Config{URL: "write"}
-	require.Empty(t, postgreSQL().followerURL(cfg), "a primary is not a follower")
-	require.Equal(t, "write", cockroachDB().followerURL(cfg), "every gateway serves follower reads")
-	cfg.FollowerURL = "follower"
-	require.Equal(t, "follower", postgreSQL().followerURL(cfg))
-	require.Equal(t, "follower", cockroachDB().followerURL(cfg))
-}

@@ -35,19 +35,6 @@ func TestCockroachMigrateKeepsOperatorSettings(t *testing.T) {
 	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
 }
 
-// The first migration fails late, at a CONFIGURE ZONE statement. The second migration must apply the remaining steps,
-// although the tables already exist.
-func TestCockroachResumedMigrateConfiguresZones(t *testing.T) {
-	t.Parallel()
-	e := unmigrated(t)
-	s := e.open(t)
-	e.Inject(fakecockroach.Rule{On: "ALTER TABLE likewise.slots CONFIGURE ZONE", Do: fakecockroach.FailAndClose("57P01")})
-	require.Error(t, migrate(t, s))
-	require.NoError(t, migrate(t, s))
-	require.Equal(t, "600", e.gcTTL(t, "slots"))
-	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
-}
-
 // An operator may have configured the database to survive a region failure. Migrate lowers that setting to zone failure
 // only if the caller asks for it.
 func TestCockroachMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {

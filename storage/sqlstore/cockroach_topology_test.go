@@ -41,7 +41,10 @@ func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 
 func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
-	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS likewise.placements", "INSERT INTO likewise.placements", "EXISTS likewise.counter_shards", "INSERT INTO likewise.slots", "INSERT INTO likewise.topology"} {
+	for _, at := range []string{
+		"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS likewise.placements", "INSERT INTO likewise.placements",
+		"EXISTS likewise.counter_shards", "likewise.slots CONFIGURE ZONE", "INSERT INTO likewise.slots", "INSERT INTO likewise.topology",
+	} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
 			e := unmigrated(t)
@@ -55,6 +58,8 @@ func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 			require.NoError(t, migrate(t, s))
 			topology := readTopology(t, s)
 			require.Equal(t, storagetest.Regions(), topology.Regions)
+			require.Equal(t, "600", e.gcTTL(t, "slots"))
+			require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
 		})
 	}
 }

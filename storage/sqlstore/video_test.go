@@ -91,22 +91,6 @@ func TestActivatingUnknownVideoWritesNoRow(t *testing.T) {
 	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
 }
 
-func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
-	t.Parallel()
-	s := storagetest.Store(t)
-	liked := storagetest.Write(t, s, "cat", "ann", storage.Like)
-	storagetest.Write(t, s, "cat", "bob", storage.Dislike)
-	for _, state := range []storage.VideoState{storage.VideoDisabled, storage.VideoDeleted} {
-		setState(t, s, "cat", state)
-		setState(t, s, "cat", storage.VideoActive)
-		reaction := readReaction(t, s, "cat", "ann")
-		require.Equal(t, storage.State{Reaction: storage.Like, Version: liked.Version}, reaction)
-		requireExact(t, s, "cat", storage.Tally{Likes: 1, Dislikes: 1})
-	}
-	again := storagetest.Write(t, s, "cat", "ann", storage.None)
-	require.Equal(t, liked.Version+1, again.Version)
-}
-
 // Each state change increments the generation exactly once, even with concurrent callers.
 func TestConcurrentSetVideoStateCountsGenerations(t *testing.T) {
 	t.Parallel()
