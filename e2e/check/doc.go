@@ -6,8 +6,6 @@
 //
 //   - [Linearizable]: each (video, user) behaves as one register with versions,
 //     conditional writes and idempotency keys.
-//   - [Versions]: versions only increase, and each version has one state. Linearizable
-//     implies this, but Versions is cheaper and reports the two conflicting operations.
 //   - [VideoStates]: a disabled video rejects Sets, and an active video accepts them.
 //
 // Checkers of count reads:

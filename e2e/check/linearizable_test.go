@@ -175,7 +175,6 @@ func TestLinearizableAcceptsValidHistories(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			require.Empty(t, Report(checkLinearizable(test.ops, test.options)))
-			require.Empty(t, Report(Versions(test.ops)))
 		})
 	}
 }
@@ -199,6 +198,7 @@ func TestLinearizableRejectsAnomalies(t *testing.T) {
 		"change reported as a no-op":               {ops: sequential(set(like).unchanged(3))},
 		"no-op reported as a change":               {ops: sequential(set(like).changed(none, 3), set(like).changed(like, 4))},
 		"two changes have the same version":        {ops: sequential(set(like).changed(none, 3), set(dislike).changed(like, 3))},
+		"one version has two reactions":            {ops: sequential(set(like), set(dislike), get(like, 3), get(dislike, 3))},
 		"version skipped":                          {ops: sequential(set(like).changed(none, 3), set(dislike).changed(like, 5))},
 		"version decreased":                        {ops: sequential(set(like).changed(none, 3), set(dislike).changed(like, 2))},
 		"no-op with a new version":                 {ops: sequential(set(like).changed(none, 3), set(like).unchanged(4))},

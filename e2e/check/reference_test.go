@@ -157,7 +157,6 @@ func TestLinearizableAcceptsGeneratedHistories(t *testing.T) {
 				o := o
 				ops := drawHistory(t, &o, 14)
 				require.Empty(t, Report(checkLinearizable(ops, o)))
-				require.Empty(t, Report(Versions(ops)))
 				require.Empty(t, Report(VideoStates(ops, o.StateChanges)))
 			})
 		})

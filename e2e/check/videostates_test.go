@@ -93,7 +93,6 @@ func TestVideoStateCheckerAcceptsCorrectHistories(t *testing.T) {
 			t.Parallel()
 			require.Empty(t, Report(VideoStates(ops, changes)))
 			require.Empty(t, Report(checkLinearizable(ops, Options{StateChanges: changes})))
-			require.Empty(t, Report(Versions(ops)))
 		})
 	}
 }

@@ -20,12 +20,6 @@ const (
 	// Undecided means that the linearizability search timed out. The history may be
 	// invalid, so a timeout counts as a violation.
 	Undecided Rule = "undecided"
-	// VersionReused means that two different states or two changes of a key have the same version.
-	VersionReused Rule = "version reused"
-	// DoubleEffect means that two Sets with the same idempotency key returned different results.
-	DoubleEffect Rule = "double effect"
-	// VersionDecreased means that an operation returned a lower version than an earlier operation.
-	VersionDecreased Rule = "version decreased"
 	// Drift means that a served or stored count differs from a recount of the reaction rows.
 	Drift Rule = "drift"
 	// NegativeCount means that a count is below zero.

@@ -88,7 +88,6 @@ func simulate(t *testing.T, seed uint64, peers *regions.PeersConfig) []check.Vio
 	ops := s.history.Ops()
 	return slices.Concat(
 		check.Linearizable(ops, check.Options{Timeout: time.Minute}),
-		check.Versions(ops),
 		check.CountReads(ops, s.countReads),
 		check.MaxStaleness(s.countReads, time.Microsecond), // the resolution of the database's clock
 		drift,

@@ -56,7 +56,7 @@ func run(t *testing.T, cfg workload.Config) (w *workload.Workload, lost []string
 func violations(h *workload.History) []check.Violation {
 	ops, reads, changes := h.Ops(), h.CountReads(), h.StateChanges()
 	return slices.Concat(
-		check.Linearizable(ops, check.Options{StateChanges: changes}), check.Versions(ops), check.VideoStates(ops, changes),
+		check.Linearizable(ops, check.Options{StateChanges: changes}), check.VideoStates(ops, changes),
 		check.CountReads(ops, reads), check.DisabledVideoCounts(reads, changes), check.MaxStaleness(reads, 0),
 	)
 }
@@ -91,7 +91,7 @@ func TestWorkloadExposesServiceBugs(t *testing.T) {
 	for b, want := range map[bug]check.Rule{
 		ignoresVideoState:      check.AcceptedWhileDisabled,
 		ignoresExpectedVersion: check.NotLinearizable,
-		ignoresIdempotencyKey:  check.DoubleEffect,
+		ignoresIdempotencyKey:  check.NotLinearizable,
 		ignoresKeyReuse:        check.NotLinearizable,
 		ignoresFreshness:       check.TokenIgnored,
 		forgesAsOf:             check.MissingWrite,

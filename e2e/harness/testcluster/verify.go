@@ -96,7 +96,6 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 
 	result := Result{Ops: len(ops), CountReads: len(reads), Violations: slices.Concat(
 		check.Linearizable(ops, check.Options{StateChanges: changes, TombstonesSwept: options.TombstonesSwept}),
-		check.Versions(ops),
 		check.VideoStates(ops, changes),
 		checkCountReads(h, reads, options),
 		check.MaxStaleness(reads, stalenessTolerance()),

@@ -53,9 +53,7 @@ func (s *ScenarioContext) verify() testcluster.Result {
 // checkViolations fails the test if there is a violation.
 // With expectLostWrites, it instead fails the test unless a violation shows a lost write.
 func (s *ScenarioContext) checkViolations(violations []check.Violation, expectLostWrites bool) {
-	showsLostWrite := func(v check.Violation) bool {
-		return v.Rule == check.NotLinearizable || v.Rule == check.VersionDecreased
-	}
+	showsLostWrite := func(v check.Violation) bool { return v.Rule == check.NotLinearizable }
 
 	switch {
 	case expectLostWrites && !slices.ContainsFunc(violations, showsLostWrite):
