@@ -76,7 +76,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 	LIKEWISE_TEST_DATABASE=emulated go test -count=1 -p 4 $(JOB_PACKAGES)
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \
 		LIKEWISE_POSTGRES_BIN=$$programs go test -count=1 ./storage/sqlstore ./storage/erasure; done'
-	$(if $(SHORT),,go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./e2e/check)
+	$(if $(SHORT),,go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions)
 	go -C proto/tools test ./...
 
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)

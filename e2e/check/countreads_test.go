@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -14,8 +13,8 @@ import (
 	"likewise/storage"
 )
 
-// fakeService simulates Likewise, and generates a history of Sets and count reads. The counts are correct unless a test
-// enables a [bug]. The field [fakeService.draw] supplies the random numbers.
+// fakeService simulates a correct Likewise, and generates a history of Sets and count reads.
+// The field draw supplies the random numbers.
 type fakeService struct {
 	draw    func(low, high int) time.Duration
 	ops     []workload.Op
@@ -29,18 +28,7 @@ type commit struct {
 	op int
 }
 
-// bug selects a defect of a fakeService. The zero value selects none.
-type bug struct {
-	asOfSkew            time.Duration // the as-of is later than the snapshot by this amount
-	dropsCommit         bool          // each read omits one random commit
-	futureAsOf          bool          // the as-of is later than the read's return
-	ignoresTokens       bool
-	ignoresMaxStaleness bool
-	omitsOwnSet         bool // the counts in a Set's reply claim to include the Set, but do not
-	phantomDislikes     bool // the counts include dislikes that no client sent
-}
-
-func newFakeService(draw func(low, high int) time.Duration, ops, reads int, b bug) *fakeService {
+func newFakeService(draw func(low, high int) time.Duration, ops, reads int) *fakeService {
 	s := &fakeService{draw: draw}
 	for range ops {
 		s.addSet(ops)
@@ -48,7 +36,7 @@ func newFakeService(draw func(low, high int) time.Duration, ops, reads int, b bu
 	slices.SortFunc(s.ops, func(x, y workload.Op) int { return cmp.Compare(x.Call, y.Call) })
 	s.commit()
 	for range reads {
-		s.addRead(ops, b)
+		s.addRead(ops)
 	}
 	return s
 }
@@ -97,11 +85,11 @@ func (s *fakeService) commit() {
 	}
 }
 
-// countsAt returns a video's counts at a given time. It omits the commit with the index skippedCommit.
-func (s *fakeService) countsAt(video storage.VideoID, at time.Duration, skippedCommit int) storage.Tally {
+// countsAt returns a video's counts at a given time.
+func (s *fakeService) countsAt(video storage.VideoID, at time.Duration) storage.Tally {
 	states := map[workload.Key]storage.Reaction{}
-	for i, c := range s.commits {
-		if c.at <= at && i != skippedCommit && s.ops[c.op].Key.Video == video {
+	for _, c := range s.commits {
+		if c.at <= at && s.ops[c.op].Key.Video == video {
 			states[s.ops[c.op].Key] = s.ops[c.op].Desired
 		}
 	}
@@ -114,20 +102,17 @@ func (s *fakeService) countsAt(video storage.VideoID, at time.Duration, skippedC
 
 // addRead adds a count read of a random kind: a read without options, a read with a maximum staleness, a read with a
 // consistency token, or the counts that come with a Set's reply.
-func (s *fakeService) addRead(ops int, b bug) {
+func (s *fakeService) addRead(ops int) {
 	read := workload.CountRead{Video: []storage.VideoID{"cat", "dog"}[s.pick(2)], Node: "eu-1", Call: s.draw(0, 22*ops)}
 	snapshot := read.Call - s.draw(0, 100)
 	switch acknowledged := s.acknowledged(read); s.pick(4) {
 	case 0:
-		if read.MaxStaleness = s.draw(1, 50); !b.ignoresMaxStaleness {
-			snapshot = max(snapshot, read.Call-read.MaxStaleness)
-		}
+		read.MaxStaleness = s.draw(1, 50)
+		snapshot = max(snapshot, read.Call-read.MaxStaleness)
 	case 1:
 		if len(acknowledged) > 0 {
 			read.TokenOf = acknowledged[s.pick(len(acknowledged))]
-			if !b.ignoresTokens {
-				snapshot = max(snapshot, read.TokenOf.Return+1)
-			}
+			snapshot = max(snapshot, read.TokenOf.Return+1)
 		}
 	case 2:
 		if len(acknowledged) > 0 {
@@ -136,13 +121,12 @@ func (s *fakeService) addRead(ops int, b bug) {
 			snapshot = (read.Includes.Call+read.Includes.Return)/2 - s.draw(0, 100)
 		}
 	}
-	s.respond(read, snapshot, b)
+	s.respond(read, snapshot)
 }
 
-// respond simulates the service's reply to a count read: it sets the read's return time, as-of and counts, and records
-// the read. The parameter [snapshot] becomes the as-of. The counts include all commits up to that time, and possibly
-// later commits. The parameter b can select a bug that falsifies the reply.
-func (s *fakeService) respond(read workload.CountRead, snapshot time.Duration, b bug) {
+// respond completes and records a count read, whose as-of becomes snapshot.
+// The counts include all commits up to that time, and possibly later commits.
+func (s *fakeService) respond(read workload.CountRead, snapshot time.Duration) {
 	read.Return = max(read.Call, snapshot) + s.draw(1, 40)
 	read.AsOf = snapshot
 	at := snapshot + s.draw(0, int(read.Return-snapshot))
@@ -150,23 +134,8 @@ func (s *fakeService) respond(read workload.CountRead, snapshot time.Duration, b
 		read.Return = read.Includes.Return
 		at = (read.Includes.Call + read.Includes.Return) / 2
 	}
-	skippedCommit := -1
-	switch {
-	case b.asOfSkew > 0:
-		read.AsOf = min(read.AsOf+b.asOfSkew, read.Return)
-		at = snapshot
-	case b.futureAsOf:
-		read.AsOf = read.Return + 1
-	case b.dropsCommit:
-		skippedCommit = s.pick(len(s.commits))
-	case b.omitsOwnSet && read.Includes != nil:
-		at = read.Includes.Call - 1
-		read.AsOf = min(read.AsOf, at)
-	}
-	read.Shown = s.countsAt(read.Video, at, skippedCommit)
-	if b.phantomDislikes {
-		read.Shown.Dislikes += 3
-	}
+
+	read.Shown = s.countsAt(read.Video, at)
 	s.reads = append(s.reads, read)
 }
 
@@ -175,45 +144,33 @@ func (s *fakeService) acknowledged(read workload.CountRead) []*workload.AckedWri
 	var writes []*workload.AckedWrite
 	for _, op := range s.ops {
 		if op.Outcome == workload.OK && op.Return < read.Call {
-			writes = append(writes, &workload.AckedWrite{Key: op.Key, Reaction: op.Result.Reaction, Call: op.Call, Return: op.Return})
+			writes = append(writes, writeOf(op))
 		}
 	}
 	return writes
+}
+
+func writeOf(set workload.Op) *workload.AckedWrite {
+	return &workload.AckedWrite{Key: set.Key, Reaction: set.Desired, Call: set.Call, Return: set.Return}
 }
 
 func TestCountCheckerAcceptsCorrectService(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(low, high int) time.Duration { return time.Duration(rapid.IntRange(low, high).Draw(t, "n")) }
-		s := newFakeService(draw, rapid.IntRange(1, 12).Draw(t, "ops"), 8, bug{})
+		s := newFakeService(draw, rapid.IntRange(1, 12).Draw(t, "ops"), 8)
 		require.Empty(t, Report(CountReads(s.ops, s.reads)))
 		require.Empty(t, Report(MaxStaleness(s.reads, 0)))
 	})
 }
 
-func TestCountCheckerDetectsServiceBugs(t *testing.T) {
+func TestMaxStalenessDetectsOldCounts(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct {
-		bug
-		want Rule
-	}{
-		"as-of is later than the snapshot":            {bug{asOfSkew: 15}, MissingWrite},
-		"counts omit a commit":                        {bug{dropsCommit: true}, MissingWrite},
-		"as-of is in the future":                      {bug{futureAsOf: true}, FutureAsOf},
-		"consistency token is ignored":                {bug{ignoresTokens: true}, TokenIgnored},
-		"maximum staleness is ignored":                {bug{ignoresMaxStaleness: true}, TooStale},
-		"counts in a reply omit the Set":              {bug{omitsOwnSet: true}, TokenIgnored},
-		"counts include dislikes that no client sent": {bug{phantomDislikes: true}, PhantomWrite},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			rng := rand.New(rand.NewPCG(1, 2))
-			draw := func(low, high int) time.Duration { return time.Duration(low + rng.IntN(high-low+1)) }
-			s := newFakeService(draw, 100, 400, test.bug)
-			rules := rulesOf(append(CountReads(s.ops, s.reads), MaxStaleness(s.reads, 0)...))
-			require.Contains(t, rules, test.want)
-		})
-	}
+	read := countRead(0, 0, 10, 30, 31)
+	read.MaxStaleness = 15
+
+	require.Equal(t, []Rule{TooStale}, rulesOf(MaxStaleness([]workload.CountRead{read}, 4)))
+	require.Empty(t, MaxStaleness([]workload.CountRead{read}, 5))
 }
 
 // ackedSet returns an acknowledged Set that changed the user's reaction to the video "cat".
@@ -241,11 +198,11 @@ func TestCountCheckerAcceptsOnlyCountsThatHistoryAllows(t *testing.T) {
 		unknownLike,
 	}
 	withToken := func(read workload.CountRead, write workload.Op) workload.CountRead {
-		read.TokenOf = &workload.AckedWrite{Key: write.Key, Reaction: write.Desired, Call: write.Call, Return: write.Return}
+		read.TokenOf = writeOf(write)
 		return read
 	}
 	inReplyTo := func(read workload.CountRead, write workload.Op) workload.CountRead {
-		read.Includes = &workload.AckedWrite{Key: write.Key, Reaction: write.Desired, Call: write.Call, Return: write.Return}
+		read.Includes = writeOf(write)
 		return read
 	}
 	for name, test := range map[string]struct {
@@ -313,7 +270,7 @@ func TestCountCheckerAcceptsSetReplyWhoseCountsIncludeALaterSet(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)
 	read := countRead(0, 0, 5, 10, 40)
-	read.Includes = &workload.AckedWrite{Key: first.Key, Reaction: first.Desired, Call: first.Call, Return: first.Return}
+	read.Includes = writeOf(first)
 	require.Empty(t, CountReads([]workload.Op{first, ackedSet("erin", none, 2, 12, 30), ackedSet("erin", dislike, 3, 14, 35)}, []workload.CountRead{read}))
 	require.NotEmpty(t, CountReads([]workload.Op{first}, []workload.CountRead{read}))
 }

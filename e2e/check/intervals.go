@@ -121,16 +121,15 @@ func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workl
 // until the read returned. The reads must be sorted by as-of.
 func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	slices.SortFunc(intervals, func(a, b interval) int { return cmp.Compare(a.from, b.from) })
-	ends := newFenwickTree(intervals)
-
+	var ends []time.Duration // of the intervals that began before the current read's as-of; sorted
 	counts := make([]int64, len(reads))
-	begun := 0
 	for i, read := range reads {
-		for begun < len(intervals) && intervals[begun].from < read.AsOf {
-			ends.add(intervals[begun].to)
-			begun++
+		for len(intervals) > 0 && intervals[0].from < read.AsOf {
+			position, _ := slices.BinarySearch(ends, intervals[0].to)
+			ends = slices.Insert(ends, position, intervals[0].to)
+			intervals = intervals[1:]
 		}
-		counts[i] = int64(begun - ends.countBefore(read.Return))
+		counts[i] = int64(len(ends)) - countBefore(ends, read.Return)
 	}
 	return counts
 }
@@ -151,40 +150,4 @@ func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reactio
 		}
 	}
 	return false
-}
-
-// fenwickTree is a multiset of the end times of intervals. Adding an end time takes logarithmic time, and so does
-// counting the end times before a given time.
-type fenwickTree struct {
-	times []time.Duration // all ends that may be added, sorted and distinct
-	sums  []int           // partial sums, indexed from 1
-}
-
-// newFenwickTree returns an empty tree. Only the end times of the given intervals may be added to the tree.
-func newFenwickTree(intervals []interval) *fenwickTree {
-	times := make([]time.Duration, len(intervals))
-	for i := range intervals {
-		times[i] = intervals[i].to
-	}
-
-	slices.Sort(times)
-	times = slices.Compact(times)
-	return &fenwickTree{times: times, sums: make([]int, len(times)+1)}
-}
-
-func (f *fenwickTree) add(end time.Duration) {
-	i, _ := slices.BinarySearch(f.times, end)
-	for i++; i < len(f.sums); i += i & -i {
-		f.sums[i]++
-	}
-}
-
-// countBefore returns how many of the times in the tree are earlier than t.
-func (f *fenwickTree) countBefore(t time.Duration) int {
-	i, _ := slices.BinarySearch(f.times, t)
-	n := 0
-	for ; i > 0; i -= i & -i {
-		n += f.sums[i]
-	}
-	return n
 }

@@ -39,10 +39,6 @@ func (l *LikeTracker) Begin(video storage.VideoID) {
 	l.likesLocked(video).sent++
 }
 
-// Acknowledge records that a like has just succeeded. It uses this machine's clock in place of the database's clock,
-// so the database must run on this machine.
-func (l *LikeTracker) Acknowledge(video storage.VideoID) { l.AcknowledgeAt(video, time.Now()) }
-
 // AcknowledgeAt records that a like had committed by the given time on the database's clock.
 func (l *LikeTracker) AcknowledgeAt(video storage.VideoID, at time.Time) {
 	l.mu.Lock()

@@ -2,7 +2,6 @@ package check
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -10,68 +9,30 @@ import (
 	"likewise/storage"
 )
 
-// trackThreeLikes records three likes. The first is acknowledged after 1 s, the second after 2 s, and the third never.
-func trackThreeLikes(tracker *LikeTracker) (began time.Time) {
-	began = time.Now()
-	for range 2 {
-		tracker.Begin("cat")
-		time.Sleep(time.Second) //nolint:forbidigo // advances synctest's fake clock
-		tracker.Acknowledge("cat")
-	}
-	tracker.Begin("cat")
-	return began
-}
-
-func TestLikeTrackerAcceptsCountsThatMatchSentLikes(t *testing.T) {
+func TestLikeTrackerAcceptsOnlyCountsThatSentLikesAllow(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		tracker := NewLikeTracker()
-		began := trackThreeLikes(tracker)
-		read := func(likes int64, asOf time.Duration) []Violation {
-			return tracker.Check(LikeCount{Video: "cat", Origin: "us", Likes: likes, AsOf: began.Add(asOf)})
-		}
-		require.Empty(t, read(0, time.Second), "a like acknowledged exactly at the as-of may be missing")
-		require.Empty(t, read(1, 2*time.Second))
-		require.Empty(t, read(2, time.Hour))
-		require.Empty(t, read(3, 0), "a count may include likes that are not acknowledged yet")
-		require.Empty(t, tracker.Check(LikeCount{Video: "dog", AsOf: began}))
-	})
-}
-
-func TestLikeTrackerDetectsCountsThatAreTooLowOrTooHigh(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		tracker := NewLikeTracker()
-		began := trackThreeLikes(tracker)
-		require.Equal(t, `missing write: cat: us returned 1 likes as of `+began.Add(2500*time.Millisecond).UTC().Format(time.RFC3339Nano)+
-			`; want at least 2, the last of which was acknowledged 500ms before the as-of`,
-			Report(tracker.Check(LikeCount{Video: "cat", Origin: "us", Likes: 1, AsOf: began.Add(2500 * time.Millisecond)})))
-		require.Equal(t, `phantom write: cat: us returned 4 likes; clients had sent only 3`,
-			Report(tracker.Check(LikeCount{Video: "cat", Origin: "us", Likes: 4, AsOf: began.Add(time.Hour)})))
-	})
-}
-
-func TestLikeTrackerDetectsNegativeCounts(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		tracker := NewLikeTracker()
-		began := trackThreeLikes(tracker)
-		for video, asOf := range map[storage.VideoID]time.Duration{"dog": time.Hour, "cat": 0} {
-			require.Equal(t, `negative count: `+string(video)+`: 100%s returned -1 likes`,
-				Report(tracker.Check(LikeCount{Video: video, Origin: "100%s", Likes: -1, AsOf: began.Add(asOf)})), "the origin must not be used as a format string")
-		}
-		require.Equal(t, NegativeCount, tracker.Check(LikeCount{Video: "cat", Likes: -1, AsOf: began.Add(time.Hour)})[0].Rule, "NegativeCount takes precedence over MissingWrite")
-	})
-}
-
-func TestLikeTrackerAcceptsAcknowledgementsOutOfOrder(t *testing.T) {
-	t.Parallel()
-	began := time.Now()
 	tracker := NewLikeTracker()
-	for _, at := range []time.Duration{3 * time.Second, time.Second, 2 * time.Second} {
+	for _, second := range []int64{30, 10, 20} { // acknowledgements may be recorded in any order
 		tracker.Begin("cat")
-		tracker.AcknowledgeAt("cat", began.Add(at))
+		tracker.AcknowledgeAt("cat", time.Unix(second, 0))
 	}
-	require.Empty(t, tracker.Check(LikeCount{Video: "cat", Likes: 1, AsOf: began.Add(2 * time.Second)}))
-	require.Equal(t, MissingWrite, tracker.Check(LikeCount{Video: "cat", Likes: 1, AsOf: began.Add(2500 * time.Millisecond)})[0].Rule)
+	tracker.Begin("cat") // this like is never acknowledged
+
+	for name, test := range map[string]struct {
+		video       storage.VideoID
+		likes, asOf int64
+		want        string // a pattern for the report
+	}{
+		"omits a like acknowledged exactly at the as-of": {"cat", 1, 20, "^$"},
+		"omits the unacknowledged like":                  {"cat", 3, 99, "^$"},
+		"includes likes from after the as-of":            {"cat", 4, 0, "^$"},
+		"video without likes":                            {"dog", 0, 99, "^$"},
+		"omits a like acknowledged before the as-of":     {"cat", 1, 25, "^missing write: .* want at least 2, .* 5s before the as-of$"},
+		"more likes than were sent":                      {"cat", 5, 99, "^phantom write: .* had sent only 4$"},
+		"negative count":                                 {"cat", -1, 99, "^negative count: cat: 100%s returned -1 likes$"},
+		"negative count of a video without likes":        {"dog", -1, 99, "^negative count: "},
+	} {
+		count := LikeCount{Video: test.video, Origin: "100%s", Likes: test.likes, AsOf: time.Unix(test.asOf, 0)}
+		require.Regexp(t, test.want, Report(tracker.Check(count)), name)
+	}
 }

@@ -101,12 +101,7 @@ func TestChangeLogCheckerDetectsCorruption(t *testing.T) {
 			t.Parallel()
 			s := validSnapshot()
 			test.modify(&s)
-			var rules []Rule
-			for _, v := range Log(s) {
-				rules = append(rules, v.Rule)
-				require.NotEmpty(t, v.String())
-			}
-			require.Contains(t, rules, test.want)
+			require.Contains(t, rulesOf(Log(s)), test.want)
 		})
 	}
 }

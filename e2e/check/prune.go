@@ -5,8 +5,7 @@ import "likewise/deploy/local/workload"
 // This file prunes the linearizability search, which is exponential in the number of
 // concurrent operations. Most rules rely on one fact: a key has each version at most once.
 // So the version that an operation returns fixes the operation's position in the linearization.
-// With these rules, 3,000 operations by 36 clients on one key take under a second,
-// even if half of the Sets have an unknown outcome. See BenchmarkLinearizable.
+// TestLinearizabilityCheckNeedsFewStepsForManyConcurrentWrites bounds the steps of the pruned search.
 
 // observedVersions summarizes the versions that the operations of a history returned.
 type observedVersions struct {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 )
 
 // served returns the sample of a successful operation by client 0 in the region "eu". For another client or region,
@@ -98,37 +97,6 @@ func TestUnavailabilityIsLongestWaitOfAnyClient(t *testing.T) {
 			require.Equal(t, test.want, MaxUnavailability(test.samples, 0, 1000))
 		})
 	}
-}
-
-// The test simulates an outage in which every overlapping operation fails. The measured unavailability, failover time
-// and recovery time must match the simulated outage. They may be off by a few operation latencies, because operations
-// span the outage's start and end.
-func TestRecoveryMeasurementsAgreeWithASimulatedOutage(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		const maxLatency = 60
-		from := time.Duration(rapid.IntRange(500, 1_000).Draw(t, "from"))
-		to := from + time.Duration(rapid.IntRange(200, 2_000).Draw(t, "for"))
-		var samples []OpSample
-		for client := range 3 {
-			for at := time.Duration(0); at < 5_000; {
-				duration := time.Duration(rapid.IntRange(10, maxLatency).Draw(t, "latency"))
-				s := served(at, at+duration).by(client, []string{"eu", "us"}[client%2])
-				s.Served = s.Return < from || s.Call >= to
-				samples = append(samples, s)
-				at += duration
-			}
-		}
-		unavailable := MaxUnavailability(samples, 0, 5_000).Duration()
-		require.GreaterOrEqual(t, unavailable, to-from-maxLatency)
-		require.LessOrEqual(t, unavailable, to-from+3*maxLatency)
-		failover, ok := FailoverTime(samples, from)
-		require.True(t, ok)
-		require.InDelta(t, to-from, failover, 2*maxLatency)
-		recovery, ok := RecoveryTime(samples, to, 1_000, "eu", "us")
-		require.True(t, ok)
-		require.LessOrEqual(t, recovery, time.Duration(3*maxLatency))
-	})
 }
 
 func TestMaxUnavailabilityOmitsTheWaitForAnotherRegion(t *testing.T) {

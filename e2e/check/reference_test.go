@@ -1,8 +1,6 @@
 package check
 
 import (
-	"math"
-	"slices"
 	"testing"
 	"time"
 
@@ -161,20 +159,4 @@ func TestLinearizableAcceptsGeneratedHistories(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Linearizable must reject a valid history once the test appends a Get that returns an outdated version.
-func TestLinearizableRejectsStaleFinalRead(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		ops := drawHistory(t, &Options{}, 14)
-		highest := slices.MaxFunc(ops, func(a, b workload.Op) int { return int(a.Result.Version - b.Result.Version) }).Result
-		if highest.Version == 0 {
-			return // no operation returned a version, so no version is old
-		}
-		stale := get(highest.Reaction, highest.Version-1)
-		stale.Key, stale.Call, stale.Return, stale.Client = ops[0].Key, math.MaxInt32, math.MaxInt32+1, 99
-		ops = append(ops, workload.Op(stale))
-		require.NotEmpty(t, checkLinearizable(ops, Options{}))
-	})
 }

@@ -56,7 +56,7 @@ func TestCountCacheHasCorrectAsOfBehindTwoStandbys(t *testing.T) {
 			storagetest.Exec(t, f.db, "INSERT INTO reactions SELECT 0, 'repaired', 'alice', 1, 1, 0, now()")
 			_, err := reconcile.Reconciler{Store: storagetest.Open(t, url).DB}.Reconcile(t.Context(), "repaired")
 			require.NoError(t, err)
-			l.tracker.Acknowledge("repaired")
+			l.tracker.AcknowledgeAt("repaired", time.Now()) // the database runs on this machine
 			requireCorrectCounts("a repair")
 
 			for range 20 {

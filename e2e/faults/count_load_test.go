@@ -81,7 +81,7 @@ func (l *countLoad) like(n *cluster.Node) {
 	if err != nil {
 		return // counts may or may not include this like
 	}
-	l.tracker.Acknowledge(storage.VideoID(video))
+	l.tracker.AcknowledgeAt(storage.VideoID(video), time.Now()) // the database runs on this machine
 	l.lastToken.Store(new(resp.GetConsistencyToken()))
 	l.likes.Add(1)
 }
