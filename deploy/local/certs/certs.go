@@ -10,7 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -42,10 +42,7 @@ func NewAuthority() (*Authority, error) {
 		return nil, fmt.Errorf("generating the authority's key: %w", err)
 	}
 
-	template, err := newTemplate("Likewise local authority")
-	if err != nil {
-		return nil, err
-	}
+	template := newTemplate("Likewise local authority")
 	template.IsCA = true
 	template.BasicConstraintsValid = true
 	template.MaxPathLenZero = true
@@ -73,11 +70,9 @@ func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 		return nil, nil, fmt.Errorf("generating a key for node %q: %w", node, err)
 	}
 
-	template, err := newTemplate(node)
-	if err != nil {
-		return nil, nil, err
-	}
+	template := newTemplate(node)
 	template.DNSNames = []string{PeerName}
+	template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)} // lets a test serve the API with the same certificate
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 
@@ -120,20 +115,14 @@ func (a *Authority) Write(dir, node string) (Files, error) {
 	return files, nil
 }
 
-func newTemplate(name string) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("generating a serial number: %w", err)
-	}
-
+func newTemplate(name string) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
-		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: name},
+		Subject: pkix.Name{CommonName: name},
 		// The certificate is backdated by an hour, to allow for clock skew.
 		NotBefore: now.Add(-time.Hour),
 		NotAfter:  now.Add(validity),
-	}, nil
+	}
 }
 
 func encode(kind string, der []byte) []byte {

@@ -31,10 +31,6 @@ type Cluster struct {
 // and removes its temporary folder. If Config.Dir is set, the logs stay there. Cancelling ctx aborts the start, and
 // has no effect afterwards.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
-	if err := config.validate(); err != nil {
-		return nil, fmt.Errorf("cluster: %w", err)
-	}
-
 	c := &Cluster{config: config.withDefaults(), proxyURLs: make(map[string]string)}
 	if err := c.start(ctx); err != nil {
 		for _, n := range c.nodes {

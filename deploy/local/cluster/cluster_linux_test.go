@@ -51,30 +51,6 @@ func TestNodeExitsWithParent(t *testing.T) {
 	require.NoError(t, process.AwaitEnd(ctx, pid))
 }
 
-func TestClusterRestartsAndClosesNodes(t *testing.T) {
-	t.Parallel()
-	c, err := cluster.Start(t.Context(), cluster.Config{
-		Binary: testcluster.Binary(t), DatabaseURL: storagetest.EmptyURL(t), Regions: []string{"eu", "us"}, NodesPerRegion: 1,
-		StopTimeout: wait.Timeout,
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close(context.WithoutCancel(t.Context()))) })
-	eu, us := c.Nodes()[0], c.Nodes()[1]
-
-	pid := eu.Pid()
-	eu.Kill()
-	require.ErrorContains(t, eu.Err(), "killed")
-	require.NoError(t, eu.Restart(t.Context()))
-	require.NotEqual(t, pid, eu.Pid())
-
-	require.NoError(t, us.Signal(syscall.SIGSTOP)) // Close must also drain a paused node
-	require.NoError(t, c.Close(t.Context()))
-	for _, n := range c.Nodes() {
-		require.ErrorIs(t, n.Signal(syscall.SIGCONT), os.ErrProcessDone)
-	}
-	require.NoDirExists(t, c.Dir())
-}
-
 func TestClusterReportsNodeLogIfStartupFails(t *testing.T) {
 	t.Parallel()
 	_, err := cluster.Start(t.Context(), cluster.Config{

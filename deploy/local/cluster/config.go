@@ -3,11 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"likewise/deploy/local/wan"
@@ -37,7 +34,7 @@ type Config struct {
 	// EnvOf returns a node's extra environment variables. They override Env.
 	EnvOf func(node string) []string
 	// HostOf, if set, gives each node its own [Host], such as a network namespace that the caller has created. Each
-	// node then listens on Likewise's default ports. HostOf cannot be combined with APIPort or RTT.
+	// node then listens on Likewise's default ports. APIPort and RTT have no effect with HostOf.
 	HostOf func(node string) Host
 
 	// APIPort, if set, is the first node's API port on 127.0.0.1. The next nodes use APIPort+1, APIPort+2 and so on.
@@ -90,21 +87,6 @@ func (c Config) withDefaults() Config {
 		c.Progress = func(string) {}
 	}
 	return c
-}
-
-func (c Config) validate() error {
-	switch distinct := slices.Compact(slices.Sorted(slices.Values(c.Regions))); {
-	case c.Binary == "" || c.DatabaseURL == "" || len(c.Regions) == 0:
-		return errors.New("Binary, DatabaseURL and Regions are required")
-	case len(distinct) < len(c.Regions) || distinct[0] == "":
-		return fmt.Errorf("Regions: %q has an empty or repeated name", c.Regions)
-	case c.HostOf != nil && (c.APIPort != 0 || c.RTT != nil):
-		return errors.New("HostOf excludes APIPort and RTT")
-	case c.NodesPerRegion < 0:
-		return errors.New("NodesPerRegion is negative")
-	default:
-		return nil
-	}
 }
 
 // callOptional returns f(name), or the zero value if f is nil.

@@ -1,7 +1,7 @@
 // Package cockroach starts a CockroachDB cluster for a demo or a test.
 //
 // The package downloads nothing. It runs Options.Binary, or "cockroach" from the PATH, and otherwise returns
-// a [*MissingError]. It does not use the testserver of cockroach-go, because that library downloads
+// an error. It does not use the testserver of cockroach-go, because that library downloads
 // binaries, leaves servers behind when a test is killed, and has no regions with several nodes.
 //
 // [Start] has three modes:

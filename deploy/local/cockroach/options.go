@@ -2,10 +2,7 @@ package cockroach
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"os"
-	"slices"
 )
 
 // Options configure a cluster. One of URL, Regions and Global is required.
@@ -41,19 +38,4 @@ func (o Options) withDefaults() Options {
 		o.Progress = func(string) {}
 	}
 	return o
-}
-
-func (o Options) validate() error {
-	switch distinct := slices.Compact(slices.Sorted(slices.Values(o.Regions))); {
-	case o.URL != "" && (o.Binary != "" || o.Global):
-		return errors.New("URL excludes Binary and Global")
-	case o.URL == "" && !o.Global && len(o.Regions) == 0:
-		return errors.New("Regions is empty")
-	case len(distinct) < len(o.Regions) || slices.Contains(distinct, ""):
-		return fmt.Errorf("Regions: %q has an empty or repeated name", o.Regions)
-	case o.NodesPerRegion < 0:
-		return errors.New("NodesPerRegion is negative")
-	default:
-		return nil
-	}
 }

@@ -48,10 +48,6 @@ type child struct {
 // Start starts a cluster, or connects to the cluster at o.URL. It returns when every node answers and all regions
 // have joined. The caller must close the server. Cancelling ctx aborts the start, and has no effect afterwards.
 func Start(ctx context.Context, o Options) (*Server, error) {
-	if err := o.validate(); err != nil {
-		return nil, fmt.Errorf("CockroachDB: %w", err)
-	}
-
 	s := &Server{options: o.withDefaults()}
 	if err := s.start(ctx); err != nil {
 		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))

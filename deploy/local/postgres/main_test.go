@@ -23,8 +23,8 @@ func startServer(t *testing.T, o Options) *Server {
 	return s
 }
 
-// query returns one value from the default database of a server or standby.
-func query[T any](t *testing.T, s interface{ URL(string) string }, sql string) T {
+// query returns one value from the default database of a server.
+func query[T any](t *testing.T, s *Server, sql string) T {
 	t.Helper()
 	value, err := queryValue[T](t.Context(), s.URL("postgres"), sql)
 	require.NoError(t, err)

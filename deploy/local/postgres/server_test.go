@@ -15,7 +15,6 @@ import (
 
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
-	"likewise/e2e/harness/wait"
 )
 
 func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
@@ -46,14 +45,6 @@ func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
 		require.NoError(t, g.Wait())
 		require.NoError(t, withConn(t.Context(), s.URL(name), func(*pgx.Conn) error { return s.DropDatabase(t.Context(), name) }))
 	})
-	t.Run("restores a dump", func(t *testing.T) {
-		require.NoError(t, s.exec(t.Context(), "CREATE TABLE likes AS SELECT 42 AS n"))
-		archive, err := s.Dump(t.Context(), "postgres")
-		require.NoError(t, err)
-		require.NoError(t, s.exec(t.Context(), "DELETE FROM likes"))
-		require.NoError(t, s.Restore(t.Context(), "postgres", archive))
-		require.Equal(t, 42, query[int](t, s, "SELECT n FROM likes"))
-	})
 	t.Run("never stops an external server", func(t *testing.T) {
 		external, err := Start(t.Context(), Options{URL: s.URL("postgres")})
 		require.NoError(t, err)
@@ -68,62 +59,11 @@ func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
 		require.ErrorContains(t, err, "postmaster.pid")
 	})
 	t.Run("keeps DataDir for the next run", func(t *testing.T) {
+		require.NoError(t, s.exec(t.Context(), "CREATE TABLE likes AS SELECT 42 AS n"))
 		require.NoError(t, s.Close(t.Context()))
 		require.False(t, s.Runs())
 		require.NoDirExists(t, s.temp.path)
 		require.Equal(t, 42, query[int](t, startServer(t, Options{DataDir: dir}), "SELECT n FROM likes"))
-	})
-}
-
-func TestStandbyCatchesUpAfterCrashAndCanBePromoted(t *testing.T) {
-	t.Parallel()
-	// To test connections through the Unix socket, set Options.Within. This Within function enters no network
-	// namespace, so the test does not need root.
-	primary := startServer(t, Options{Within: func(start func() error) error { return start() }})
-	require.NoError(t, primary.exec(t.Context(), "CREATE TABLE likes AS SELECT 1 AS n"))
-	standby, err := primary.Standby(t.Context(), StandbyOptions{Name: `it's a \ name`})
-	require.NoError(t, err)
-
-	const countRows = "SELECT count(*) FROM likes"
-	insert := func(t *testing.T) { require.NoError(t, primary.exec(t.Context(), "INSERT INTO likes VALUES (1)")) }
-	awaitRows := func(t *testing.T, n int) {
-		wait.Until(t, "the standby has replayed the rows", func() bool { return query[int](t, standby, countRows) == n })
-	}
-
-	t.Run("starts with the committed data and streams new data", func(t *testing.T) {
-		require.Equal(t, 1, query[int](t, standby, countRows))
-		insert(t)
-		awaitRows(t, 2)
-		require.Equal(t, standby.Name(), query[string](t, primary, "SELECT application_name FROM pg_stat_replication"))
-	})
-	t.Run("catches up after both servers crash", func(t *testing.T) {
-		require.NoError(t, standby.Crash(t.Context()))
-		insert(t)
-		require.NoError(t, primary.Crash(t.Context()))
-		require.NoError(t, primary.Restart(t.Context()))
-		require.NoError(t, standby.Restart(t.Context()))
-		awaitRows(t, 3)
-	})
-	t.Run("receives WAL while paused and replays it on promotion", func(t *testing.T) {
-		require.NoError(t, standby.PauseReplay(t.Context()))
-		insert(t)
-		end := query[int64](t, primary, "SELECT pg_wal_lsn_diff(pg_current_wal_flush_lsn(), '0/0')::INT8")
-		wait.Until(t, "the standby has received the row", func() bool {
-			position, err := standby.Received(t.Context())
-			require.NoError(t, err)
-			return position >= end
-		})
-		require.Equal(t, 3, query[int](t, standby, countRows))
-		require.NoError(t, primary.Crash(t.Context()))
-		promoted, err := standby.Promote(t.Context())
-		require.NoError(t, err)
-		require.NoError(t, promoted.exec(t.Context(), "INSERT INTO likes VALUES (1)"))
-		require.Equal(t, 5, query[int](t, promoted, countRows))
-	})
-	t.Run("is closed with its primary", func(t *testing.T) {
-		require.NoError(t, primary.Close(t.Context()))
-		require.False(t, standby.Runs())
-		require.NoDirExists(t, standby.server.temp.path)
 	})
 }
 

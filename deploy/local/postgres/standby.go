@@ -17,8 +17,6 @@ import (
 type StandbyOptions struct {
 	// Name is the standby's application_name in pg_stat_replication. The default is "standby".
 	Name string
-	// Settings override the server settings that the standby inherits from its primary.
-	Settings map[string]string
 	// Host, Port, Within and LogFile are as in [Options]. The standby does not inherit them from its primary.
 	Host    string
 	Port    int
@@ -32,15 +30,16 @@ type StandbyOptions struct {
 // While the primary is unreachable, the standby keeps answering reads and keeps reconnecting.
 // It has no permanent replication slot, so it cannot catch up after it has missed over 512 MB of WAL.
 type Standby struct {
-	name   string
-	server *Server
+	*Server
+
+	name string
 }
 
 // Standby starts a hot standby of s in a temporary folder, and returns when the standby answers.
 // The standby then has all data that was committed before the call. Closing s also closes the standby.
 func (s *Server) Standby(ctx context.Context, o StandbyOptions) (*Standby, error) {
-	standby := &Standby{name: cmp.Or(o.Name, "standby"), server: &Server{options: s.standbyOptions(o), programs: s.programs}}
-	err := standby.start(ctx, s)
+	standby := &Standby{name: cmp.Or(o.Name, "standby"), Server: &Server{options: s.standbyOptions(o), programs: s.programs}}
+	err := standby.startFrom(ctx, s)
 	if err == nil {
 		err = s.addStandby(standby)
 	}
@@ -76,7 +75,6 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 	}
 
 	maps.Copy(options.Settings, s.options.Settings)
-	maps.Copy(options.Settings, o.Settings)
 	return options.withDefaults()
 }
 
@@ -110,12 +108,12 @@ func (s *Server) closeStandbys(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
+func (sb *Standby) startFrom(ctx context.Context, primary *Server) (err error) {
 	if primary.isExternal() {
 		return errExternal
 	}
 
-	if sb.server.temp, err = newTempDir(ctx); err != nil {
+	if sb.temp, err = newTempDir(ctx); err != nil {
 		return err
 	}
 
@@ -123,7 +121,7 @@ func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
 	defer cancel()
 
 	data := primary.data
-	data.path = filepath.Join(sb.server.temp.path, "data")
+	data.path = filepath.Join(sb.temp.path, "data")
 	if err := primary.baseBackup(ctx, data); err != nil {
 		return err
 	}
@@ -139,29 +137,14 @@ func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
 		return err
 	}
 
-	sb.server.data = data
-	return sb.server.launch(ctx)
+	sb.data = data
+	return sb.launch(ctx)
 }
 
 // quoteValue quotes a value for a connection string or a configuration file.
 func quoteValue(text string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(text) + "'"
 }
-
-// Name returns the standby's name.
-func (sb *Standby) Name() string { return sb.name }
-
-// URL returns the URL of one of the standby's databases.
-func (sb *Standby) URL(database string) string { return sb.server.URL(database) }
-
-// LocalURL returns a URL that reaches the standby even while a test cuts its network; see [Server.LocalURL].
-func (sb *Standby) LocalURL(database string) string { return sb.server.LocalURL(database) }
-
-// Pid returns the process ID of the standby's postmaster.
-func (sb *Standby) Pid() int { return sb.server.Pid() }
-
-// Runs reports whether the standby's postmaster is running.
-func (sb *Standby) Runs() bool { return sb.server.Runs() }
 
 // PauseReplay pauses WAL replay, and waits until replay has stopped.
 // The standby keeps answering reads and receiving WAL.
@@ -170,11 +153,11 @@ func (sb *Standby) PauseReplay(ctx context.Context) error {
 	defer cancel()
 
 	isPaused := "SELECT pg_get_wal_replay_pause_state() = 'paused'"
-	if sb.server.programs.major < 14 { // older versions report only that a pause was requested
+	if sb.programs.major < 14 { // older versions report only that a pause was requested
 		isPaused = "SELECT pg_is_wal_replay_paused()"
 	}
 
-	err := sb.server.exec(ctx, "SELECT pg_wal_replay_pause()")
+	err := sb.exec(ctx, "SELECT pg_wal_replay_pause()")
 	if err == nil {
 		err = process.Poll(ctx, func() (bool, error) { return queryValue[bool](ctx, sb.LocalURL("postgres"), isPaused) })
 	}
@@ -183,7 +166,7 @@ func (sb *Standby) PauseReplay(ctx context.Context) error {
 
 // ResumeReplay resumes WAL replay. It does nothing if replay is not paused.
 func (sb *Standby) ResumeReplay(ctx context.Context) error {
-	return wrap(sb.server.exec(ctx, "SELECT pg_wal_replay_resume()"), "resuming replay on standby %q", sb.name)
+	return wrap(sb.exec(ctx, "SELECT pg_wal_replay_resume()"), "resuming replay on standby %q", sb.name)
 }
 
 // Received returns the WAL position, in bytes, up to which the standby has received its primary's WAL.
@@ -209,20 +192,5 @@ func (sb *Standby) Promote(ctx context.Context) (*Server, error) {
 	if err != nil {
 		return nil, wrap(err, "promoting standby %q", sb.name)
 	}
-	return sb.server, nil
-}
-
-// Crash kills all processes of the standby; see [Server.Crash].
-func (sb *Standby) Crash(ctx context.Context) error {
-	return wrap(sb.server.Crash(ctx), "standby %q", sb.name)
-}
-
-// Restart restarts the standby, which then resumes streaming; see [Server.Restart].
-func (sb *Standby) Restart(ctx context.Context) error {
-	return wrap(sb.server.Restart(ctx), "standby %q", sb.name)
-}
-
-// Close stops the standby and removes its data. A second call does nothing.
-func (sb *Standby) Close(ctx context.Context) error {
-	return wrap(sb.server.Close(ctx), "standby %q", sb.name)
+	return sb.Server, nil
 }

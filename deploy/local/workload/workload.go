@@ -101,25 +101,6 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func (c Config) validate() error {
-	for _, r := range c.Regions {
-		if len(r.Addrs) == 0 || c.Mix.AdminToken != "" && len(r.OpsAddrs) == 0 {
-			return fmt.Errorf("region %q needs Addrs, and with Mix.AdminToken also OpsAddrs", r.Name)
-		}
-	}
-
-	switch m := c.Mix; {
-	case len(c.Regions) == 0 || c.Token == nil:
-		return errors.New("Regions and Token are required")
-	case c.Rate < 0 || c.AttemptTimeout < 0 || min(c.ClientsPerRegion, c.Videos, c.UsersPerClient, c.MaxAttempts) < 0:
-		return errors.New("Rate, AttemptTimeout, ClientsPerRegion, Videos, UsersPerClient and MaxAttempts must not be negative")
-	case m.ContendedShare+m.ReplayShare+m.LikeOnlyShare+m.CountReadShare+m.ToggledShare > 1:
-		return errors.New("the shares of steps in Mix add up to more than 1")
-	default:
-		return nil
-	}
-}
-
 // Workload is a set of simulated clients with their history and statistics.
 type Workload struct {
 	cfg       Config
@@ -145,10 +126,10 @@ type node struct {
 	name string
 }
 
-// New validates cfg and returns a workload. [Workload.Run] starts the clients.
+// New returns a workload. [Workload.Run] starts the clients.
 func New(cfg Config) (*Workload, error) {
-	if err := cfg.validate(); err != nil {
-		return nil, fmt.Errorf("invalid workload: %w", err)
+	if m := cfg.Mix; m.ContendedShare+m.ReplayShare+m.LikeOnlyShare+m.CountReadShare+m.ToggledShare > 1 {
+		return nil, errors.New("the shares of steps in the workload's Mix add up to more than 1")
 	}
 
 	cfg = cfg.withDefaults()

@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -33,7 +32,7 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) //nolint:forbidigo // main creates the root context
-	status := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	status := run(ctx, os.Args[1:])
 	stop()
 	os.Exit(status) //nolint:forbidigo // main owns the exit code
 }
@@ -45,15 +44,15 @@ const (
 
 // run starts a CockroachDB cluster, runs the user's command (such as "go test") against the cluster, and returns the
 // status with which this program must exit.
-func run(ctx context.Context, command []string, out, progress io.Writer) int {
+func run(ctx context.Context, command []string) int {
 	if len(command) == 0 {
-		fmt.Fprintln(progress, "usage: with COMMAND, such as: with go test ./storage/sqlstore")
+		fmt.Fprintln(os.Stderr, "usage: with COMMAND, such as: with go test ./storage/sqlstore")
 		return statusUsage
 	}
 
-	status, err := runWithCluster(ctx, command, out, progress)
+	status, err := runWithCluster(ctx, command)
 	if err != nil {
-		fmt.Fprintf(progress, "\nNOT RUN on CockroachDB: %s\n%v\n", strings.Join(command, " "), err)
+		fmt.Fprintf(os.Stderr, "\nNOT RUN on CockroachDB: %s\n%v\n", strings.Join(command, " "), err)
 		return statusNotRun
 	}
 	return status
@@ -63,11 +62,11 @@ func run(ctx context.Context, command []string, out, progress io.Writer) int {
 // command may take to exit after SIGINT, before the command is killed.
 const closeTimeout = 30 * time.Second
 
-func runWithCluster(ctx context.Context, command []string, out, progress io.Writer) (status int, err error) {
+func runWithCluster(ctx context.Context, command []string) (status int, err error) {
 	options := cockroach.FromEnvironment()
 	options.Regions = []string{"eu", "us", "ap"}
 	options.NodesPerRegion = 1
-	options.Progress = func(line string) { fmt.Fprintln(progress, line) }
+	options.Progress = func(line string) { fmt.Fprintln(os.Stderr, line) }
 
 	cluster, err := cockroach.Start(ctx, options)
 	if err != nil {
@@ -86,22 +85,22 @@ func runWithCluster(ctx context.Context, command []string, out, progress io.Writ
 	defer os.RemoveAll(dir)
 
 	skippedFile := filepath.Join(dir, "not-run")
-	status, err = execute(ctx, command, out, progress,
+	status, err = execute(ctx, command,
 		"LIKEWISE_TEST_DATABASE=cockroach",
 		"LIKEWISE_TEST_DATABASE_URL="+cluster.URL("defaultdb"),
 		"LIKEWISE_TEST_REPORT="+skippedFile)
 	if err == nil {
-		report(out, cluster.Describe(), skippedFile)
+		report(cluster.Describe(), skippedFile)
 	}
 	return status, err
 }
 
 // execute runs the user's command, such as "go test", as a child process, and returns the child's exit status. When ctx
 // ends, execute sends the child SIGINT instead of SIGKILL, so that the child can clean up.
-func execute(ctx context.Context, command []string, out, progress io.Writer, env ...string) (int, error) {
+func execute(ctx context.Context, command []string, env ...string) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running the user's command is this program's purpose
-	cmd.Stdout = out
-	cmd.Stderr = progress
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = closeTimeout
@@ -118,8 +117,8 @@ func execute(ctx context.Context, command []string, out, progress io.Writer, env
 
 // report prints a description of the database that the tests ran on. It then prints the tests that were skipped because
 // they need PostgreSQL. The file at the path skippedFile has one line for each such test.
-func report(out io.Writer, database, skippedFile string) {
-	fmt.Fprintf(out, "\nThe database of this run: %s\n", database)
+func report(database, skippedFile string) {
+	fmt.Fprintf(os.Stdout, "\nThe database of this run: %s\n", database)
 
 	text, err := os.ReadFile(skippedFile)
 	if err != nil {
@@ -127,8 +126,8 @@ func report(out io.Writer, database, skippedFile string) {
 	}
 
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	fmt.Fprintf(out, "Skipped, because they test PostgreSQL only (%d):\n", len(lines))
+	fmt.Fprintf(os.Stdout, "Skipped, because they test PostgreSQL only (%d):\n", len(lines))
 	for _, line := range lines {
-		fmt.Fprintln(out, "  "+line)
+		fmt.Fprintln(os.Stdout, "  "+line)
 	}
 }
