@@ -89,7 +89,7 @@ func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply
 	unknown := false
 	for first := int(r.turn.Add(1)); op.Attempts < c.cfg.MaxAttempts; timeout = c.cfg.AttemptTimeout {
 		if op.Kind == Set && c.cfg.BeforeSet != nil {
-			if err := c.cfg.BeforeSet(ctx, op.Key.Video, req.believed, op.Desired); err != nil {
+			if err := c.cfg.BeforeSet(op.Key.Video, req.believed, op.Desired); err != nil {
 				return op, nil, err
 			}
 		}

@@ -61,7 +61,7 @@ type Config struct {
 	// BeforeSet, if not nil, runs before every attempt of a Set, including duplicates and retries. Its last two
 	// arguments are the reaction that the client believes to be current, and the reaction that the Set requests. If
 	// BeforeSet returns an error, the workload stops.
-	BeforeSet func(ctx context.Context, video storage.VideoID, from, to storage.Reaction) error
+	BeforeSet func(video storage.VideoID, from, to storage.Reaction) error
 
 	Mix Mix
 }

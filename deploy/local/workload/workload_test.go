@@ -66,7 +66,7 @@ func TestWorkloadPassesChecksOnCorrectService(t *testing.T) {
 	service := newFakeService(noBug)
 	cfg := fullConfig(service)
 	var beforeSetCalls atomic.Int64
-	cfg.BeforeSet = func(context.Context, storage.VideoID, storage.Reaction, storage.Reaction) error {
+	cfg.BeforeSet = func(storage.VideoID, storage.Reaction, storage.Reaction) error {
 		beforeSetCalls.Add(1)
 		return nil
 	}

@@ -94,7 +94,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		Overwrite: c.Overwrite,
 		DryRun:    c.DryRun,
 		Observe:   report.add,
-		SlotOf:    slotOf,
+		SlotOf:    cli.SlotOf[storage.UserID],
 		Format:    transfer.Format(c.FormatFlags),
 		Reject: func(line int, reason error) {
 			bar.Clear()
@@ -164,10 +164,6 @@ func (c *Import) printSummary(w io.Writer, summary transfer.Summary, elapsed tim
 	_, err := fmt.Fprintf(w, "%d %s, %d unchanged, %d of erased users, %d done earlier, %d rejected, %d conflicting, in %.1f s\n",
 		summary.Changed, verb, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, summary.Conflicting, elapsed.Seconds())
 	return err
-}
-
-func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
-	return storage.Slot(routing.SlotOf(string(video), string(user)))
 }
 
 // runStore opens the database, and runs group commit until the caller calls stop.

@@ -110,7 +110,7 @@ func (c *Restore) pgRestore(ctx context.Context, stdin string, stdout io.Writer,
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("pg_restore is not on the PATH: install PostgreSQL's client programs")
 	case err != nil:
-		return fmt.Errorf("read the backup: %s (%w)", strings.Join(strings.Fields(stderr.String()), " "), err)
+		return fmt.Errorf("read the backup: %s (%w)", sqldb.OneLine(stderr.String()), err)
 	default:
 		return nil
 	}

@@ -28,6 +28,11 @@ func ReadTopology(ctx context.Context, store *sqlstore.Store) (routing.Topology,
 	return topology.From(stored.Origin), err
 }
 
+// SlotOf returns the slot of a user's reaction to a video, in the type of package storage.
+func SlotOf[User ~string](video storage.VideoID, user User) storage.Slot {
+	return storage.Slot(routing.SlotOf(string(video), string(user)))
+}
+
 // LowestSlot returns the lowest slot that has the same home region as slot.
 func LowestSlot(topology routing.Topology, slot storage.Slot) storage.Slot {
 	lowest, _ := topology.LowestSlot(topology.Home(routing.Slot(slot))) //nolint:gosec // 0 to 255

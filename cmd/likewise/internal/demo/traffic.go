@@ -13,6 +13,9 @@ import (
 	"likewise/storage"
 )
 
+// naiveWorkers is the number of concurrent writers of the naive counter that loses updates.
+const naiveWorkers = 4
+
 // trafficRun is one run of the simulated users, with its measurements.
 type trafficRun struct {
 	*environment
@@ -66,15 +69,15 @@ func (e *environment) prepareTraffic(ctx context.Context) (_ *trafficRun, err er
 		Token:            userToken,
 		ClientsPerRegion: e.flags.Clients,
 		Rate:             e.flags.rateLimit(),
-		BeforeSet: func(ctx context.Context, video storage.VideoID, from, to storage.Reaction) error {
-			return t.naiveCounters.Feed(ctx, naive.Event{Video: video, From: from, To: to})
+		BeforeSet: func(video storage.VideoID, from, to storage.Reaction) error {
+			return t.naiveCounters.Feed(naive.Event{Video: video, From: from, To: to})
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	t.naiveCounters, err = naive.OpenFeeder(ctx, naive.FeederConfig{URL: e.databaseURL})
+	t.naiveCounters, err = naive.OpenFeeder(ctx, e.databaseURL, naiveWorkers)
 	return t, err
 }
 

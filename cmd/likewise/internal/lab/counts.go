@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
@@ -52,7 +53,7 @@ func (l *lab) setup(ctx context.Context, _ struct{}) (setup, error) {
 
 		for k := range usersPerRegion {
 			name := userName(i*usersPerRegion + k)
-			state, err := l.Store.Get(ctx, slotOf(countsVideo, name), countsVideo, storage.UserID(name))
+			state, err := l.Store.Get(ctx, cli.SlotOf(countsVideo, name), countsVideo, storage.UserID(name))
 			if err != nil {
 				return setup{}, err
 			}

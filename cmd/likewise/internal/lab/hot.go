@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/cmd/likewise/internal/lab/naive"
 	"likewise/storage"
 	"likewise/storage/groupcommit"
@@ -142,7 +143,7 @@ func (d design) run(ctx context.Context, req measureRequest) (measurement, error
 // like stores a user's like. It retries while the store is overloaded.
 func (d design) like(ctx context.Context, video storage.VideoID, user string) error {
 	for {
-		err := d.set(ctx, storage.Set{Slot: slotOf(video, user), Video: video, User: storage.UserID(user), Desired: storage.Like})
+		err := d.set(ctx, storage.Set{Slot: cli.SlotOf(video, user), Video: video, User: storage.UserID(user), Desired: storage.Like})
 		overloaded, ok := errors.AsType[*storage.OverloadedError](err)
 		if !ok {
 			return err

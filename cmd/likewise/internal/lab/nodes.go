@@ -14,7 +14,6 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/routing"
 	"likewise/storage"
 )
 
@@ -96,10 +95,6 @@ func (l *lab) writingNodes() []*cluster.Node {
 	default:
 		return slices.DeleteFunc(slices.Clone(l.Nodes), func(n *cluster.Node) bool { return n.Region() == f.Region })
 	}
-}
-
-func slotOf(video storage.VideoID, user string) storage.Slot {
-	return storage.Slot(routing.SlotOf(string(video), user))
 }
 
 // millis returns the milliseconds since 1970, which JavaScript uses for times.

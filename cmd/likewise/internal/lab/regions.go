@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/regions"
 	"likewise/storage"
 )
@@ -168,7 +169,7 @@ func (l *lab) react(ctx context.Context, req reactRequest) (reactReply, error) {
 	}
 
 	video := storage.VideoID(videoPrefix + req.Video)
-	reply := reactReply{Slot: slotOf(video, req.User)}
+	reply := reactReply{Slot: cli.SlotOf(video, req.User)}
 	for _, node := range nodes {
 		start := time.Now()
 		result, header, err := l.set(ctx, node, video, req.click)

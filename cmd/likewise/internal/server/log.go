@@ -14,10 +14,7 @@ import (
 
 // newLogger logs to w. The command line has validated format and level.
 func newLogger(w io.Writer, format, level string) *zap.Logger {
-	enabled, err := zapcore.ParseLevel(level)
-	if err != nil {
-		enabled = zapcore.InfoLevel
-	}
+	enabled, _ := zapcore.ParseLevel(level)
 
 	core := cli.NewLogger(w, format, enabled).Core()
 	// A client can cause any number of log lines. So each second, the sampler keeps the first 100 lines of a message,

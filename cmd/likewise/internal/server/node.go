@@ -267,10 +267,6 @@ func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
 	return cli.ReadTopology(ctx, n.store)
 }
 
-func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
-	return storage.Slot(routing.SlotOf(string(video), string(user)))
-}
-
 func (n *node) openServer(ctx context.Context) (err error) {
 	cfg := n.cfg.Server
 	cfg.Listener = n.apiListener
@@ -283,7 +279,7 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		ReadChanges: changes.NewReader(n.store.DB).List,
 		UserData:    n.store,
 		Eraser:      n.eraser(),
-		Merger:      moderation.Merger{Store: n.store, SlotOf: slotOf},
+		Merger:      moderation.Merger{Store: n.store, SlotOf: cli.SlotOf[storage.UserID]},
 		Clears:      moderation.Clears{Store: n.store, Lifetime: n.cfg.Retention.Tombstones},
 		Ranker:      moderation.NewRanker(n.store),
 		Reconciler:  n.reconciler(),
@@ -293,9 +289,10 @@ func (n *node) openServer(ctx context.Context) (err error) {
 		Log:         n.log,
 		Registerer:  n.registry,
 		Gatherer:    n.registry,
+
+		WriteFailure:     n.store.WriteFailure,
+		DescribeDatabase: n.describeDatabase,
 	}
-	deps.WriteFailure = n.store.WriteFailure
-	deps.DescribeDatabase = n.describeDatabase
 	if n.traces != nil {
 		deps.Tracer = n.traces.Tracer("likewise")
 	}

@@ -395,7 +395,7 @@ type stepPrinter struct {
 
 // Waiting implements schema.Progress.
 func (p *stepPrinter) Waiting(changes string) {
-	fmt.Fprintf(p.out, "waiting for other schema changes: %s\n", strings.Join(strings.Fields(changes), " "))
+	fmt.Fprintf(p.out, "waiting for other schema changes: %s\n", sqldb.OneLine(changes))
 }
 
 // Begin implements schema.Progress.

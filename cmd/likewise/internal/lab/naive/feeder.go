@@ -1,12 +1,10 @@
 package naive
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,47 +16,29 @@ import (
 	"likewise/storage"
 )
 
-// FeederConfig configures a Feeder.
-type FeederConfig struct {
-	// URL is the database, postgres://…
-	URL string
-	// Workers is how many goroutines run the naive counter that reads a count and then writes it. With
-	// only one, the demo could not show lost updates. Zero: 4.
-	Workers int
-	// Queue is how many events may wait for each naive like counter before adding another blocks. Zero: 4096.
-	Queue int
-}
+// queueLength is how many events may wait for each naive counter before Feed blocks.
+const queueLength = 4096
 
-func (c FeederConfig) withDefaults() FeederConfig {
-	c.Workers = cmp.Or(c.Workers, 4)
-	c.Queue = cmp.Or(c.Queue, 4096)
-	return c
-}
-
-// ErrFinished means that the demo's naive counters have stopped accepting events.
-var ErrFinished = errors.New("naive counters are finished")
+var errStopped = errors.New("the naive counters have stopped")
 
 // Feeder sends the same reaction events to the demo's two naive like counters. One adds in SQL; the
 // other reads a count and writes the sum. It is safe for concurrent use.
 type Feeder struct {
 	pool    *pgxpool.Pool
-	workers int
+	workers int32
 	blind   chan Event
 	rtw     chan Event
 	fed     atomic.Int64
-
-	mu       sync.RWMutex // held for reading while an event is queued
-	finished bool         // guarded by mu
-	stopped  chan struct{}
+	stopped chan struct{} // closed when Run returns
 }
 
 //go:embed schema.sql
 var schemaSQL string
 
 // OpenFeeder connects, and creates or empties the tables of the demo's two naive like counters.
-func OpenFeeder(ctx context.Context, cfg FeederConfig) (*Feeder, error) {
-	cfg = cfg.withDefaults()
-	pool, err := openPool(ctx, cfg)
+// workers goroutines run the counter that reads and then writes. That counter loses updates only with several workers.
+func OpenFeeder(ctx context.Context, url string, workers int32) (*Feeder, error) {
+	pool, err := openPool(ctx, url, workers+2)
 	if err != nil {
 		return nil, fmt.Errorf("opening the naive counters: %w", err)
 	}
@@ -70,20 +50,20 @@ func OpenFeeder(ctx context.Context, cfg FeederConfig) (*Feeder, error) {
 
 	return &Feeder{
 		pool:    pool,
-		workers: cfg.Workers,
-		blind:   make(chan Event, cfg.Queue),
-		rtw:     make(chan Event, cfg.Queue),
+		workers: workers,
+		blind:   make(chan Event, queueLength),
+		rtw:     make(chan Event, queueLength),
 		stopped: make(chan struct{}),
 	}, nil
 }
 
-func openPool(ctx context.Context, cfg FeederConfig) (*pgxpool.Pool, error) {
-	pc, err := pgxpool.ParseConfig(cfg.URL)
+func openPool(ctx context.Context, url string, size int32) (*pgxpool.Pool, error) {
+	pc, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
 
-	pc.MaxConns = int32(cfg.Workers) + 2 //nolint:gosec // small
+	pc.MaxConns = size
 	pc.ConnConfig.RuntimeParams["synchronous_commit"] = "off"
 	pc.ConnConfig.RuntimeParams["application_name"] = "likewise-naive"
 	return pgxpool.NewWithConfig(ctx, pc)
@@ -158,21 +138,16 @@ func fillBatch(events <-chan Event, batch []Event) []Event {
 
 // Feed queues a reaction event for the demo's two naive like counters. It blocks while a queue is full,
 // so that no event is dropped. Like an application, it ignores an event that changes no count.
-func (f *Feeder) Feed(ctx context.Context, e Event) error {
+func (f *Feeder) Feed(e Event) error {
 	if storage.Transition(e.From, e.To) == (storage.Tally{}) {
 		return nil
 	}
 
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-
-	if f.finished {
-		return ErrFinished
-	}
-
 	for _, queue := range []chan<- Event{f.blind, f.rtw} {
-		if err := f.enqueue(ctx, queue, e); err != nil {
-			return err
+		select {
+		case queue <- e:
+		case <-f.stopped:
+			return errStopped
 		}
 	}
 
@@ -180,27 +155,10 @@ func (f *Feeder) Feed(ctx context.Context, e Event) error {
 	return nil
 }
 
-func (f *Feeder) enqueue(ctx context.Context, queue chan<- Event, e Event) error {
-	select {
-	case queue <- e:
-		return nil
-	case <-f.stopped:
-		return ErrFinished
-	case <-ctx.Done():
-		return fmt.Errorf("feeding the naive counters: %w", ctx.Err())
-	}
-}
-
-// Finish stops accepting events. Run returns once it has applied the events that are already queued.
+// Finish makes Run return once it has applied the queued events. Call Finish once, after the last Feed has returned.
 func (f *Feeder) Finish() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	if !f.finished {
-		f.finished = true
-		close(f.blind)
-		close(f.rtw)
-	}
+	close(f.blind)
+	close(f.rtw)
 }
 
 // Fed is how many events were queued so far.
@@ -218,15 +176,12 @@ func (f *Feeder) ReadThenWrite(ctx context.Context) (map[storage.VideoID]storage
 }
 
 func (f *Feeder) counts(ctx context.Context, query string) (map[storage.VideoID]storage.Tally, error) {
-	rows, err := f.pool.Query(ctx, query)
-	if err != nil {
-		return nil, fmt.Errorf("reading the naive counts: %w", err)
-	}
+	rows, _ := f.pool.Query(ctx, query) // ForEachRow returns the error
 
 	tallies := make(map[storage.VideoID]storage.Tally)
 	var video storage.VideoID
 	var t storage.Tally
-	_, err = pgx.ForEachRow(rows, []any{&video, &t.Likes, &t.Dislikes}, func() error {
+	_, err := pgx.ForEachRow(rows, []any{&video, &t.Likes, &t.Dislikes}, func() error {
 		tallies[video] = t
 		return nil
 	})

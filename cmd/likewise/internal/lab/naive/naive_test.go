@@ -2,7 +2,6 @@ package naive
 
 import (
 	"context"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,118 +14,77 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// run opens a Feeder, calls feed and waits until all events are applied.
-func run(t *testing.T, cfg FeederConfig, feed func(context.Context, *Feeder) error) *Feeder {
+var likeCat = Event{"cat", storage.None, storage.Like}
+
+// count runs a Feeder while feed sends events. It returns the counts of the video "cat" in both naive counters.
+func count(t *testing.T, url string, workers int32, feed func(*Feeder)) (blind, readThenWrite storage.Tally) {
 	t.Helper()
-	f, err := OpenFeeder(t.Context(), cfg)
+	f, err := OpenFeeder(t.Context(), url, workers)
 	require.NoError(t, err)
 	t.Cleanup(f.Close)
 
-	g, ctx := errgroup.WithContext(t.Context())
-	g.Go(func() error { return f.Run(ctx) })
-	require.NoError(t, feed(ctx, f))
+	var g errgroup.Group
+	g.Go(func() error { return f.Run(t.Context()) })
+	feed(f)
 	f.Finish()
 	require.NoError(t, g.Wait())
-	return f
+
+	added, err := f.Blind(t.Context())
+	require.NoError(t, err)
+	written, err := f.ReadThenWrite(t.Context())
+	require.NoError(t, err)
+	return added["cat"], written["cat"]
 }
 
-func offBy(t *testing.T, f *Feeder, truth map[storage.VideoID]storage.Tally) (blind, readThenWrite int64) {
-	t.Helper()
-	tallies, err := f.Blind(t.Context())
-	require.NoError(t, err)
-	blind = OffBy(tallies, truth)
-	tallies, err = f.ReadThenWrite(t.Context())
-	require.NoError(t, err)
-	return blind, OffBy(tallies, truth)
-}
-
+// The subtests share a database, so they also prove that OpenFeeder resets the counts.
 func TestNaiveCounters(t *testing.T) {
 	t.Parallel()
-	t.Run("both counters are exact without concurrency and duplicates", func(t *testing.T) {
-		f := run(t, FeederConfig{URL: storagetest.EmptyURL(t), Workers: 1, Queue: 1}, func(ctx context.Context, f *Feeder) error { // a full queue blocks Feed
+	url := storagetest.EmptyURL(t)
+
+	t.Run("without concurrency, both counters count each event, even a duplicate", func(t *testing.T) {
+		blind, readThenWrite := count(t, url, 1, func(f *Feeder) {
 			for _, e := range []Event{
-				{"cat", storage.None, storage.Like},
-				{"cat", storage.None, storage.Like},
+				likeCat,
+				likeCat,
 				{"cat", storage.Like, storage.Dislike},
 				{"cat", storage.Like, storage.Like},
 				{"dog", storage.None, storage.Dislike},
-				{"dog", storage.Dislike, storage.None},
 			} {
-				if err := f.Feed(ctx, e); err != nil {
-					return err
-				}
+				require.NoError(t, f.Feed(e))
 			}
-			return nil
+			require.EqualValues(t, 4, f.Fed(), "an event that changes nothing is not fed")
 		})
-		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"cat": {Likes: 1, Dislikes: 1}})
-		require.Zero(t, blind)
-		require.Zero(t, readThenWrite)
-		require.EqualValues(t, 5, f.Fed(), "an event that changes nothing is not fed")
-	})
-
-	t.Run("a request that is sent twice is counted twice", func(t *testing.T) {
-		f := run(t, FeederConfig{URL: storagetest.EmptyURL(t), Workers: 1}, func(ctx context.Context, f *Feeder) error {
-			like := Event{"cat", storage.None, storage.Like}
-			if err := f.Feed(ctx, like); err != nil {
-				return err
-			}
-			return f.Feed(ctx, like)
-		})
-		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"cat": {Likes: 1}})
-		require.EqualValues(t, 1, blind)
-		require.EqualValues(t, 1, readThenWrite)
+		require.Equal(t, storage.Tally{Likes: 1, Dislikes: 1}, blind)
+		require.Equal(t, blind, readThenWrite)
 	})
 
 	t.Run("reading and then writing loses updates under concurrency, adding blindly does not", func(t *testing.T) {
-		url := storagetest.EmptyURL(t)
-		blocker, observer := storagetest.Conn(t, url), storagetest.Conn(t, url)
-		f := run(t, FeederConfig{URL: url, Workers: 2}, func(ctx context.Context, f *Feeder) error {
+		const waiting = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+		blocker := storagetest.Conn(t, url)
+		observer := storagetest.Conn(t, url)
+
+		blind, readThenWrite := count(t, url, 2, func(f *Feeder) {
 			storagetest.Exec(t, blocker, "BEGIN; LOCK naive_read_then_write IN SHARE MODE")
 			for workers := range int64(2) {
-				require.NoError(t, f.Feed(ctx, Event{"hot", storage.None, storage.Like}))
+				require.NoError(t, f.Feed(likeCat))
 				wait.Until(t, "a worker has read the count and waits to write it", func() bool {
-					return storagetest.Number(t, observer, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") > workers
+					return storagetest.Number(t, observer, waiting) > workers
 				})
 			}
 			storagetest.Exec(t, blocker, "ROLLBACK")
-			return nil
 		})
-		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"hot": {Likes: 2}})
-		require.Zero(t, blind)
-		require.EqualValues(t, 1, readThenWrite)
+		require.Equal(t, storage.Tally{Likes: 2}, blind)
+		require.Equal(t, storage.Tally{Likes: 1}, readThenWrite)
 	})
 
-	t.Run("OpenFeeder resets the counts", func(t *testing.T) {
-		url := storagetest.EmptyURL(t)
-		run(t, FeederConfig{URL: url}, func(ctx context.Context, f *Feeder) error {
-			return f.Feed(ctx, Event{"cat", storage.None, storage.Like})
-		})
-		f := run(t, FeederConfig{URL: url}, func(context.Context, *Feeder) error { return nil })
-		blind, readThenWrite := offBy(t, f, nil)
-		require.Zero(t, blind+readThenWrite)
-	})
-
-	t.Run("Feed fails after Finish and after Run ended early", func(t *testing.T) {
-		f := run(t, FeederConfig{URL: storagetest.EmptyURL(t)}, func(context.Context, *Feeder) error { return nil })
-		require.ErrorIs(t, f.Feed(t.Context(), Event{"cat", storage.None, storage.Like}), ErrFinished)
-
-		f, err := OpenFeeder(t.Context(), FeederConfig{URL: storagetest.EmptyURL(t), Queue: 1})
-		require.NoError(t, err)
-		t.Cleanup(f.Close)
+	t.Run("Feed fails after Run has ended early", func(t *testing.T) {
+		f := &Feeder{stopped: make(chan struct{})} // its nil queues block like full queues
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		require.ErrorIs(t, f.Run(ctx), context.Canceled)
-		require.ErrorIs(t, feedUntilRefused(t.Context(), f), ErrFinished)
-	})
-}
 
-func feedUntilRefused(ctx context.Context, f *Feeder) error {
-	for i := range 10 {
-		if err := f.Feed(ctx, Event{storage.VideoID(fmt.Sprint(i)), storage.None, storage.Like}); err != nil {
-			return err
-		}
-	}
-	return nil
+		require.ErrorIs(t, f.Run(ctx), context.Canceled)
+		require.ErrorIs(t, f.Feed(likeCat), errStopped)
+	})
 }
 
 func TestOffByIncludesVideosMissingFromEitherMap(t *testing.T) {
