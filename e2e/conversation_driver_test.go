@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
@@ -199,13 +200,13 @@ func (c *conversation) formatState(video string, state reactionState) string {
 
 func (c *conversation) formatError(err error) string {
 	text := connect.CodeOf(err).String()
-	if mismatch := errorDetail[*likewisev1.VersionMismatch](err); mismatch != nil {
+	if mismatch := workload.ErrorDetail[*likewisev1.VersionMismatch](err); mismatch != nil {
 		text += ", current " + c.formatState(c.video, mismatch)
 	}
-	if notActive := errorDetail[*likewisev1.VideoNotActive](err); notActive != nil {
+	if notActive := workload.ErrorDetail[*likewisev1.VideoNotActive](err); notActive != nil {
 		text += ", video " + notActive.GetState().String()
 	}
-	if errorDetail[*likewisev1.IdempotencyKeyReused](err) != nil {
+	if workload.ErrorDetail[*likewisev1.IdempotencyKeyReused](err) != nil {
 		text += ", key reused"
 	}
 	return text

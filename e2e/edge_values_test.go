@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
@@ -44,9 +45,8 @@ func TestCountsNearInt64LimitStayExactAndDoNotOverflow(t *testing.T) {
 	c := singleNode(t)
 	node, conn := c.Nodes()[0], storagetest.Conn(t, c.Config.DatabaseURL)
 	insertShards := func(video string, shards int, likes, dislikes int64) {
-		_, err := conn.Exec(t.Context(), `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		storagetest.Exec(t, conn, `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 			SELECT $1, slot, $3, $4, 1, now() FROM generate_series(0, $2::INT8 - 1) AS slot`, video, shards, likes, dislikes)
-		require.NoError(t, err)
 	}
 	const notAFloat64 = 1<<53 + 1 // the smallest integer that a JavaScript number cannot hold
 	insertShards("one-shard", 1, notAFloat64, math.MaxInt64)
@@ -68,7 +68,7 @@ func TestCountsNearInt64LimitStayExactAndDoNotOverflow(t *testing.T) {
 		cl, userToken := apiclient.GRPC(t), token(t, "alice")
 		_, err := cl.Send(t.Context(), node, likeRequest(userToken, "full"))
 		require.Equal(t, connect.CodeInternal, connect.CodeOf(err))
-		require.NotNil(t, errorDetail[*likewisev1.NothingChanged](err), "error: %v", err)
+		require.NotNil(t, workload.ErrorDetail[*likewisev1.NothingChanged](err), "error: %v", err)
 		require.Zero(t, rowsOf(t, c, "alice"))
 
 		_, err = cl.Send(t.Context(), node, apiclient.NewRequest(userToken, &likewisev1.SetReactionRequest{VideoId: "full", Reaction: dislike}))

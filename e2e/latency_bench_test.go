@@ -57,9 +57,7 @@ func BenchmarkPageLatency(b *testing.B) {
 // startWithPrimaryInEU starts two nodes in each of the regions eu, us and ap, on a PostgreSQL with fsync.
 // The nodes outside eu read counts from a standby, without a delay.
 func startWithPrimaryInEU(b *testing.B, betweenNodes, toPrimary wan.RTT) *testcluster.Cluster {
-	primary, err := postgres.Start(b.Context(), postgres.FromEnvironment())
-	require.NoError(b, err)
-	b.Cleanup(func() { require.NoError(b, primary.Close(context.WithoutCancel(b.Context()))) })
+	primary := testcluster.StartPostgres(b, postgres.FromEnvironment())
 	require.NoError(b, primary.CreateDatabase(b.Context(), "likewise"))
 	standby, err := primary.Standby(b.Context(), postgres.StandbyOptions{Name: "standby"})
 	require.NoError(b, err)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -54,13 +52,7 @@ func keyOf(video, user string) workload.Key {
 	return workload.Key{Video: storage.VideoID(video), User: storage.UserID(user)}
 }
 
-// token returns a user's bearer token.
-func token(t testing.TB, user string, scopes ...string) string {
-	t.Helper()
-	signed, err := testcluster.Token(user, scopes...)
-	require.NoError(t, err)
-	return signed
-}
+var token = testcluster.Token
 
 func adminToken(t testing.TB) string { return token(t, "operator", "likewise:admin") }
 
@@ -95,19 +87,6 @@ func mustSend[T proto.Message](t *testing.T, cl apiclient.Client, n *cluster.Nod
 	message, ok := resp.Message.(T)
 	require.True(t, ok, "the response is a %T", resp.Message)
 	return message
-}
-
-// errorDetail returns the first detail of type T in a node's error, or nil.
-func errorDetail[T proto.Message](err error) (detail T) {
-	if connectErr, ok := errors.AsType[*connect.Error](err); ok {
-		for _, d := range connectErr.Details() {
-			value, _ := d.Value() // a malformed detail counts as missing
-			if typed, ok := value.(T); ok {
-				return typed
-			}
-		}
-	}
-	return detail
 }
 
 // requireHTTP sends a hand-written request, requires the HTTP status, and returns the response's body and header.

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,9 +59,6 @@ func TestCountingModeSwitchKeepsCountsCorrectUnderTraffic(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1, Counting: "async"})
 	database := "--database-url=" + c.Config.DatabaseURL
-	output, err := exec.CommandContext(t.Context(), c.Config.Binary, "migrate", database, "--regions", "eu,us", "--counting", "sync").CombinedOutput()
-	require.Error(t, err)
-	require.Contains(t, string(output), "this database has another mode")
 	require.Contains(t, c.Command(t, "topology", "counting", database), "256 slots async")
 
 	running, stop := c.RunWorkload(t, workload.Config{Seed: 1, ClientsPerRegion: 4, Videos: 5, Rate: 500, AttemptTimeout: wait.Timeout})

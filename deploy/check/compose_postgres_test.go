@@ -3,19 +3,18 @@
 package check
 
 import (
-	"context"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
-	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 )
@@ -38,9 +37,7 @@ func loadDefaultCompose(t *testing.T, settings string) composeProject {
 // Like the postgres image, it sets the superuser's password and then runs the project's SQL.
 func startComposePostgres(t *testing.T, project composeProject) string {
 	t.Helper()
-	server, err := postgres.Start(t.Context(), postgres.Options{BinDir: os.Getenv("LIKEWISE_POSTGRES_18_BIN"), Durability: postgres.Volatile})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
+	server := testcluster.StartPostgres(t, postgres.Options{BinDir: os.Getenv("LIKEWISE_POSTGRES_18_BIN"), Durability: postgres.Volatile})
 
 	script := "ALTER ROLE CURRENT_USER PASSWORD '" + project.Services["postgres"].Environment["POSTGRES_PASSWORD"] + "';" +
 		project.Configs["init"].Content + "SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL"
@@ -76,14 +73,9 @@ func TestComposeNodeServesLikeOnPostgreSQL(t *testing.T) {
 		return string(output), err
 	}
 
-	log, err := os.Create(filepath.Join(t.TempDir(), "node.log"))
-	require.NoError(t, err)
-	defer log.Close()
-	serving, err := process.Start(process.Spec{Path: testcluster.Binary(t), Args: node.Command, Env: env, Output: log})
-	require.NoError(t, err)
-	defer serving.Kill()
+	requireRunning := start(t, "env", slices.Concat(env, []string{testcluster.Binary(t)}, node.Command)...)
 	wait.Until(t, "the health check passes", func() bool {
-		require.True(t, serving.Running(), process.Tail(log.Name()))
+		requireRunning()
 		_, err := shell(strings.Join(node.Healthcheck.Test[1:], " "))
 		return err == nil
 	})

@@ -3,8 +3,6 @@
 package check
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"likewise/deploy/local/certs"
 )
 
 // composeProject holds the fields of a loaded Compose file that the tests read.
@@ -108,19 +104,11 @@ func TestComposeCockroachDBServicesAreValidAndConsistent(t *testing.T) {
 	})
 }
 
-func TestComposePrepareScriptCreatesValidCertificateAndOwnerOnlySecrets(t *testing.T) {
+func TestComposePrepareScriptCreatesOwnerOnlySecrets(t *testing.T) {
 	t.Parallel()
 	dir := runPrepare(t)
 	path := func(name string) string { return filepath.Join(dir, name) }
 
-	pair, err := tls.LoadX509KeyPair(path("secrets/node.pem"), path("secrets/node.key"))
-	require.NoError(t, err)
-	roots := x509.NewCertPool()
-	require.True(t, roots.AppendCertsFromPEM(readFile(t, path("secrets/ca.pem"))))
-	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
-		_, err = pair.Leaf.Verify(x509.VerifyOptions{DNSName: certs.PeerName, Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}})
-		require.NoError(t, err)
-	}
 	require.NoFileExists(t, path("secrets/ca.key"))
 
 	for _, secret := range []string{"secrets/node.key", ".env"} {

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
+	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/proto/openapi"
@@ -22,10 +23,7 @@ import (
 
 func startNodeForChanges(t testing.TB, databaseURL string) *running {
 	t.Helper()
-	return startNode(t, []string{
-		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
-		"--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s",
-	})
+	return startNode(t, singleNode(databaseURL, "--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s"))
 }
 
 // R27
@@ -88,14 +86,13 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	requireDocumented(t, apiSchema{Ref: "ReactionChanged"}, f.accepted()[0].body)
 
 	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(relay.log.String())[1]
-	require.Contains(t, metricsAt(t, addr), "\nlikewise_relay_lag_seconds ")
+	require.Contains(t, metricsAt(t, apiclient.HTTP1(t), "http://"+addr), "\nlikewise_relay_lag_seconds ")
 
 	status, _, stderr := invoke(t, f.args...)
 	require.Equal(t, statusFailed, status)
 	require.Contains(t, stderr, "another relay uses "+f.cursorFile)
 
-	_, err := conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
-	require.NoError(t, err)
+	storagetest.Exec(t, conn, "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
 	f.await(t, "stream.reset")
 	requireLike(t, f.node, "cat", "bob")
 	f.await(t, "bob")
@@ -103,9 +100,8 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	require.NotContains(t, relay.log.String(), webhookSecret)
 
 	requireLike(t, f.node, "cat", "late")
-	_, err = conn.Exec(t.Context(), `DELETE FROM changes; DELETE FROM cursors WHERE name = 'sweep_changes';
+	storagetest.Exec(t, conn, `DELETE FROM changes; DELETE FROM cursors WHERE name = 'sweep_changes';
 		INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, next_offset, now(), now() FROM slots`)
-	require.NoError(t, err)
 	status, _, stderr = invoke(t, f.args...)
 	require.Equal(t, statusRefused, status, stderr)
 	require.Regexp(t, `out_of_range: .*; give --continue-at-oldest`, stderr)

@@ -25,10 +25,9 @@ func TestConnectionLimitFailsNoCall(t *testing.T) {
 
 	for _, limit := range []struct{ role, flag int }{{4, 4}, {4, 20}, {3, 20}} {
 		t.Run(fmt.Sprintf("%+v", limit), func(t *testing.T) {
-			f := newFixtures(t)
-			url := createRole(t, "limited", f.database(t, ""), "GRANT likewise TO limited",
+			url := createRole(t, "limited", storagetest.EmptyURL(t), "GRANT likewise TO limited",
 				fmt.Sprint("ALTER ROLE limited CONNECTION LIMIT ", limit.role))
-			n := startNode(t, f.singleNode(url, "--max-connections", fmt.Sprint(limit.flag)))
+			n := startNode(t, singleNode(url, "--max-connections", fmt.Sprint(limit.flag)))
 
 			// The load outlasts the time for which the pools stop growing.
 			load, cancel := context.WithTimeout(t.Context(), 7*time.Second)
@@ -55,10 +54,7 @@ func likeAndRead(load context.Context, t *testing.T, n *running) error {
 	client := apiclient.REST(t)
 
 	for load.Err() == nil {
-		token, err := devToken(rand.Text())
-		if err != nil {
-			return err
-		}
+		token := devToken(rand.Text())
 
 		for _, message := range []proto.Message{
 			&likewisev1.SetReactionRequest{VideoId: "cat", Reaction: likewisev1.Reaction_LIKE},

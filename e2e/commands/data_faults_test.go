@@ -120,10 +120,9 @@ func startWrites(t *testing.T, n *running, video string, acknowledged *sync.Map)
 		writers.Go(func() {
 			for ctx.Err() == nil {
 				user := fmt.Sprint(video, "-", users.Add(1))
-				token, _ := devToken(user) // without a token, no like is acknowledged
 				like := &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE}
 
-				_, err := client.Send(ctx, apiclient.At(n.addr), apiclient.NewRequest(token, like))
+				_, err := client.Send(ctx, apiclient.At(n.addr), apiclient.NewRequest(devToken(user), like))
 				if err == nil {
 					acknowledged.Store(user, true)
 					likes.Add(1)

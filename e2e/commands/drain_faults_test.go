@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,15 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/apiclient"
-	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
 )
 
 // R44
 func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 	t.Parallel()
-	f := newFixtures(t)
-	n := startNode(t, f.singleNode(f.database(t, "eu"), "--drain-delay", "6s", "--drain-timeout", "1s"))
+	n := startNode(t, singleNode(migratedURL(t, "eu"), "--drain-delay", "6s", "--drain-timeout", "1s"))
 	client := apiclient.HTTP1(t)
 	health := func() int {
 		resp, err := client.Get("http://" + n.addr + "/healthz")
@@ -48,8 +45,7 @@ func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 
 func TestIdleTimeoutClosesIdleConnection(t *testing.T) {
 	t.Parallel()
-	f := newFixtures(t)
-	n := startNode(t, f.singleNode(f.database(t, "eu"), "--idle-timeout", "500ms"))
+	n := startNode(t, singleNode(migratedURL(t, "eu"), "--idle-timeout", "500ms"))
 
 	const goAwayAfterStream1 = "\x00\x00\x08\x07\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00"
 	for request, want := range map[string]string{
@@ -75,17 +71,14 @@ func TestIdleTimeoutClosesIdleConnection(t *testing.T) {
 // R44: a write that waits for a lock does not delay the node's stop.
 func TestDrainTimeoutBoundsStop(t *testing.T) {
 	url := storagetest.EmptyURL(t)
-	n := startNode(t, []string{
-		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--drain-timeout", "1s",
-	})
-	_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN; SELECT FROM slots FOR UPDATE")
-	require.NoError(t, err)
+	n := startNode(t, singleNode(url, "--drain-timeout", "1s"))
+	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; SELECT FROM slots FOR UPDATE")
 	var caller sync.WaitGroup
 	caller.Go(func() {
 		status, _, _ := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--user", "alice")
 		assert.Equal(t, statusFailed, status)
 	})
-	wait.Until(t, "the node logs a failed transaction", func() bool { return strings.Contains(n.log.String(), "transaction failed") })
+	awaitText(t, n.log, "transaction failed")
 	began := time.Now()
 	require.Equal(t, statusFailed, n.stop(), "it says that it had to break off a call")
 	require.Less(t, time.Since(began), 7500*time.Millisecond, "it does not wait for its caller's deadline of 10 s")

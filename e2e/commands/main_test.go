@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -15,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/process"
-	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 	"likewise/regions/auth"
@@ -35,8 +35,9 @@ const (
 const devSecret = "likewise-development-secret-known-to-everybody"
 
 // devToken returns a user's token for a node with --dev-secret.
-func devToken(user string) (string, error) {
-	return auth.IssueToken([]byte(devSecret), auth.Claims{Subject: user}, time.Hour)
+func devToken(user string) string {
+	token, _ := auth.IssueToken([]byte(devSecret), auth.Claims{Subject: user}, time.Hour) // without a token, the test's call fails
+	return token
 }
 
 // command prepares a likewise process. Its environment hides a demo that the developer is running.
@@ -147,10 +148,10 @@ func requireLike(t *testing.T, n *running, video, user string) {
 	requireOutput(t, statusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--user", user)
 }
 
-// metricsAt returns the metrics that a plaintext listener serves.
-func metricsAt(t *testing.T, addr string) string {
+// metricsAt returns the metrics that the listener at a base URL serves.
+func metricsAt(t *testing.T, client *http.Client, base string) string {
 	t.Helper()
-	resp, err := apiclient.HTTP1(t).Get("http://" + addr + "/metrics")
+	resp, err := client.Get(base + "/metrics")
 	require.NoError(t, err)
 	defer resp.Body.Close()
 

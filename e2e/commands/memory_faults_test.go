@@ -113,8 +113,7 @@ func attacks() map[string]string {
 // R59. Each attack runs against a new process with TLS. With -short, only two loads of 20 connections run.
 func TestMemoryUnderHostileConnections(t *testing.T) {
 	f := newFixtures(t)
-	cert, key := selfSigned(t, f)
-	serve := f.singleNode(f.database(t, "eu"), "--tls-cert", cert, "--tls-key", key)
+	serve := singleNode(migratedURL(t, "eu"), "--tls-cert", f.files.Cert, "--tls-key", f.files.Key)
 	direct := []string{"--trusted-proxies", "none"}
 
 	const briefly = 20 * time.Millisecond
@@ -156,7 +155,7 @@ func TestMemoryUnderHostileConnections(t *testing.T) {
 				}
 				storage.Sleep(t.Context(), load.duration)
 
-				status, _, stderr := invoke(t, "set", "cat", "like", "--addr", "https://"+n.addr, "--ca", cert, "--user", "alice")
+				status, _, stderr := invoke(t, "set", "cat", "like", "--addr", "https://"+n.addr, "--ca", f.files.CA, "--user", "alice")
 				assert.Equal(t, statusOK, status, "an ordinary client at another address: %s", stderr)
 
 				grownMB := int(memoryOf(t, n).VmHWM-before) / 1e6

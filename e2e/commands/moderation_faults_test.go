@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/loopback"
+	"likewise/e2e/harness/testcluster"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
@@ -30,7 +30,7 @@ func TestModerationCompletesAfterNodeIsKilled(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it pauses the node with a trigger")
 
-	url := newFixtures(t).database(t, "eu")
+	url := migratedURL(t, "eu")
 	conn := storagetest.Conn(t, url)
 	store := storagetest.Open(t, url)
 	requireLikes := func(want int64, condition string) {
@@ -46,8 +46,7 @@ func TestModerationCompletesAfterNodeIsKilled(t *testing.T) {
 	requireOutput(t, statusOK, "", "import", "--totals", totals, "--database-url", url)
 	storagetest.Exec(t, conn, pauseTrigger)
 
-	ops, err := loopback.FreeAddr(t.Context(), loopback.Host())
-	require.NoError(t, err)
+	ops := testcluster.FreeAddr(t)
 	serve := strings.Fields("serve --region eu --dev-secret --listen 127.0.0.1:0 --video-ids video-.* --reconcile-rate 0")
 	serve = append(serve, "--ops-listen", ops, "--database-url", url)
 	node := startNode(t, serve)

@@ -90,8 +90,7 @@ func TestRelayResetWaitsForResendAndEmptiesDeadLetters(t *testing.T) {
 
 	f.like(t, "lost", 2)
 	pause.runUntil(t, 2, f.args).stop()
-	_, err := storagetest.Conn(t, f.database).Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1")
-	require.NoError(t, err)
+	storagetest.Exec(t, storagetest.Conn(t, f.database), "DELETE FROM changes; UPDATE slots SET next_offset = 1")
 
 	sender := pause.runUntil(t, 1, resend)
 	requireOutput(t, statusFailed, "wait for that command", resend...)

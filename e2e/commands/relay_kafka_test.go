@@ -102,8 +102,7 @@ func TestKafkaConsumerCountsEqualGetCounts(t *testing.T) {
 	relayWhile(t, node.ops, to, func() {
 		changed := 0
 		for range 200 {
-			token, err := devToken(fmt.Sprint("Zoë/", random.IntN(20)))
-			require.NoError(t, err)
+			token := devToken(fmt.Sprint("Zoë/", random.IntN(20)))
 			reply, err := client.SetReaction(verify.WithToken(t.Context(), token),
 				&likewisev1.SetReactionRequest{VideoId: videos[random.IntN(2)], Reaction: reactions[random.IntN(3)]})
 			require.NoError(t, err)

@@ -24,7 +24,7 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 	conn := storagetest.Conn(t, direct)
 	url := gateway.URL(conn.Config().Database)
 	requireOutput(t, statusOK, "", "migrate", "--regions", "eu", "--database-url", url)
-	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--deadline", "30s"})
+	n := startNode(t, singleNode(url, "--deadline", "30s"))
 	awaitCounts := func(want string) {
 		wait.Until(t, "the node shows "+want, func() bool {
 			_, stdout, _ := invoke(t, "counts", "cat", "--addr", n.addr)

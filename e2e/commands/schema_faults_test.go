@@ -18,13 +18,13 @@ import (
 // R47, R57
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	f := newFixtures(t)
-	owner := f.database(t, "")
+	owner := storagetest.EmptyURL(t)
 	admin := storagetest.Conn(t, owner)
 	storagetest.Exec(t, admin,
 		"CREATE SCHEMA likewise; CREATE TABLE videos (id INT8); ALTER DEFAULT PRIVILEGES GRANT DELETE ON TABLES TO PUBLIC")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, statusFailed, `table "videos".*--schema likes`, migrate...)
-	requireOutput(t, statusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
+	requireOutput(t, statusFailed, `table "videos".*--schema likes`, singleNode(owner)...)
 
 	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
 	requireOutput(t, statusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
@@ -40,7 +40,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
-	n := startNode(t, f.singleNode(as[sqldb.WriteRole]))
+	n := startNode(t, singleNode(as[sqldb.WriteRole]))
 
 	const revoke = `REVOKE ALL ON .*reactions.* FROM PUBLIC CASCADE; GRANT SELECT ON .*likewise_versions TO PUBLIC;`
 	require.Regexp(t, revoke, n.log.String())
@@ -50,7 +50,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
 	storagetest.Exec(t, admin, `REVOKE INSERT ON "like".changes FROM `+prefix+sqldb.WriteRole)
-	requireOutput(t, statusFailed, `GRANT INSERT ON "like".changes`, f.singleNode(as[sqldb.WriteRole])...)
+	requireOutput(t, statusFailed, `GRANT INSERT ON "like".changes`, singleNode(as[sqldb.WriteRole])...)
 	requireOutput(t, statusFailed, "GRANT SELECT", "export", "--schema", "like", "--database-url", as[sqldb.SiteRole])
 	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--spread", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
@@ -63,7 +63,7 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
 	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likes")...)
 	requireOutput(t, statusFailed, "add --schema likes", migrate...)
-	requireOutput(t, statusFailed, "add --schema likes", newFixtures(t).singleNode(database)...)
+	requireOutput(t, statusFailed, "add --schema likes", singleNode(database)...)
 	requireOutput(t, statusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
 	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likewise")...)
 }
@@ -71,7 +71,7 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 // R47
 func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	f := newFixtures(t)
-	address := f.database(t, "eu")
+	address := migratedURL(t, "eu")
 	admin := storagetest.Conn(t, address)
 	migrate := []string{"migrate", "--database-url", address}
 	const downgrade = "DELETE FROM likewise_versions; INSERT INTO likewise_versions VALUES (0, 0, 'old'); DROP TABLE audits"
@@ -80,17 +80,17 @@ func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	requireOutput(t, statusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
 	storagetest.Exec(t, admin, downgrade) // fails unless migrate has added the table
-	requireLike(t, startNode(t, f.singleNode(address)), "upgraded", "alice")
+	requireLike(t, startNode(t, singleNode(address)), "upgraded", "alice")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := schema.CurrentVersion().Number
 	storagetest.Exec(t, admin, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, ''); ALTER TABLE nodes RENAME TO renamed", own+1, own))
 	requireOutput(t, statusOK, "up to date", migrate...)
 	storagetest.Exec(t, admin, "ALTER TABLE renamed RENAME TO nodes")
-	requireLike(t, startNode(t, f.singleNode(address)), "newer", "alice")
+	requireLike(t, startNode(t, singleNode(address)), "newer", "alice")
 
 	storagetest.Exec(t, admin, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d, '')", own+2, own+1))
-	for _, args := range [][]string{migrate, f.singleNode(address), f.clusterNode("eu-1", address)} {
+	for _, args := range [][]string{migrate, singleNode(address), f.clusterNode("eu-1", address)} {
 		requireOutput(t, statusFailed, "binary is too old", args...)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/certs"
+	"likewise/e2e/harness/apiclient"
 	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
 )
@@ -38,13 +39,11 @@ func newFixtures(t *testing.T) *fixtures {
 	return f
 }
 
-// database creates a database for the regions. Without regions, the database is empty.
-func (f *fixtures) database(t *testing.T, regions string) (address string) {
+// migratedURL creates a database in which the regions share the slots.
+func migratedURL(t *testing.T, regions string) string {
 	t.Helper()
-	address = storagetest.EmptyURL(t)
-	if regions != "" {
-		requireOutput(t, statusOK, "", "migrate", "--database-url", address, "--spread", "--regions", regions)
-	}
+	address := storagetest.EmptyURL(t)
+	requireOutput(t, statusOK, "", "migrate", "--database-url", address, "--spread", "--regions", regions)
 	return address
 }
 
@@ -54,15 +53,11 @@ func createRole(t *testing.T, name, address string, statements ...string) string
 	conn := storagetest.Conn(t, address)
 	create := "CREATE ROLE " + name + " LOGIN PASSWORD '" + rolePassword + "'"
 	for _, sql := range append([]string{create}, statements...) {
-		_, err := conn.Exec(t.Context(), sql)
-		require.NoError(t, err)
+		storagetest.Exec(t, conn, sql)
 	}
 	t.Cleanup(func() {
-		ctx := context.WithoutCancel(t.Context())
-		for _, sql := range []string{"DROP OWNED BY " + name, "DROP ROLE " + name} {
-			_, err := conn.Exec(ctx, sql)
-			require.NoError(t, err)
-		}
+		_, err := conn.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
+		require.NoError(t, err)
 	})
 	return changeURL(t, address, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 }
@@ -75,16 +70,15 @@ func changeURL(t *testing.T, address string, change func(*url.URL)) string {
 	return u.String()
 }
 
-// clusterNode returns the command line of a node in a cluster. The flags in more override the others.
+// clusterNode is like singleNode, but adds the flags of a cluster.
 func (f *fixtures) clusterNode(name, databaseURL string, more ...string) []string {
-	return append([]string{
-		"serve", "--region", "eu", "--name", name, "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
-		"--gossip-listen", "127.0.0.1:0", "--gossip-key", gossipKey, "--peer-listen", "127.0.0.1:0",
-		"--peer-ca", f.files.CA, "--peer-cert", f.files.Cert, "--peer-key", f.files.Key,
-	}, more...)
+	args := singleNode(databaseURL, "--name", name, "--gossip-listen", "127.0.0.1:0", "--gossip-key", gossipKey,
+		"--peer-listen", "127.0.0.1:0", "--peer-ca", f.files.CA, "--peer-cert", f.files.Cert, "--peer-key", f.files.Key)
+	return append(args, more...)
 }
 
-func (f *fixtures) singleNode(databaseURL string, more ...string) []string {
+// singleNode returns the command line of a node without a cluster. The flags in more override the others.
+func singleNode(databaseURL string, more ...string) []string {
 	return append([]string{
 		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
 	}, more...)
@@ -107,26 +101,14 @@ func usedAddress(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// badStart is a command line that must fail, with its exit status and parts of its error.
-type badStart struct {
-	args   []string
-	status int
-	says   []string
-}
-
-func (s badStart) check(t *testing.T) {
+// requireFailure runs a command that must fail, and must print no secret. It returns the standard error.
+func requireFailure(t *testing.T, wantStatus int, pattern string, args []string) string {
 	t.Helper()
-	requireOneLine(t, s.run(t))
-}
-
-func (s badStart) run(t *testing.T) (stderr string) {
-	t.Helper()
-	status, stdout, stderr := invoke(t, s.args...)
-	require.Equal(t, s.status, status, stderr)
+	status, stdout, stderr := invoke(t, args...)
+	require.Equal(t, wantStatus, status, stderr)
 	require.Empty(t, stdout)
-	for _, says := range s.says {
-		require.Contains(t, stderr, says)
-	}
+	require.Regexp(t, pattern, stderr)
+
 	for _, secret := range []string{rolePassword, "wrong-word", gossipKey, otherGossipKey, devSecret} {
 		require.NotContains(t, stderr, secret)
 	}
@@ -157,9 +139,7 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 		"--gossip-listen: want IP:port":               {statusUsage, []string{"--gossip-listen", "localhost:0"}},
 		"--join: want host:port":                      {statusUsage, []string{"--join", "eu-2"}},
 	} {
-		stderr := badStart{args: f.clusterNode("eu-1", database, tt.flags...), status: tt.status}.run(t)
-		require.Regexp(t, want, stderr)
-		requireOneLine(t, stderr)
+		requireOneLine(t, requireFailure(t, tt.status, want, f.clusterNode("eu-1", database, tt.flags...)))
 	}
 }
 
@@ -167,7 +147,7 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 func TestNewConnectionsUseChangedPassword(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test changes a role's password")
 	f := newFixtures(t)
-	database := f.database(t, "")
+	database := storagetest.EmptyURL(t)
 	admin := storagetest.Conn(t, database)
 	createRole(t, "rotated", database, "ALTER ROLE rotated SUPERUSER")
 	address := changeURL(t, database, func(u *url.URL) { u.User = url.User("rotated") })
@@ -200,7 +180,8 @@ func TestNewConnectionsUseChangedPassword(t *testing.T) {
 func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T) {
 	t.Parallel()
 	f := newFixtures(t)
-	n := startNode(t, f.singleNode(f.database(t, ""), "--listen", ":0", "--dev-secret-public", "--tls-cert", f.files.Cert, "--tls-key", f.files.Key))
+	n := startNode(t, singleNode(storagetest.EmptyURL(t), "--listen", ":0", "--dev-secret-public",
+		"--tls-cert", f.files.Cert, "--tls-key", f.files.Key))
 	check := []string{"healthcheck", "--listen", n.addr, "--tls-cert", f.files.Cert}
 	requireOutput(t, statusOK, "^$", check...)
 	requireOutput(t, statusRefused, "400 Bad Request|reset|EOF|broken pipe", "healthcheck", "--listen", n.addr)
@@ -212,8 +193,8 @@ func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T)
 func TestDevSecretTurnsOnHostCheckAndIndexPageIsServed(t *testing.T) {
 	t.Parallel()
 	f := newFixtures(t)
-	n := startNode(t, f.singleNode(f.database(t, ""), "--index-page", f.write(t, "index.html", "<p>page")))
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	n := startNode(t, singleNode(storagetest.EmptyURL(t), "--index-page", f.write(t, "index.html", "<p>page")))
+	client := apiclient.HTTP1(t)
 	for host, want := range map[string]int{"localhost": http.StatusOK, "attacker.example": http.StatusMisdirectedRequest} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr+"/", http.NoBody)
 		require.NoError(t, err)

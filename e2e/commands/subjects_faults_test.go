@@ -76,7 +76,7 @@ func subjects() map[string]string {
 func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 	t.Parallel()
 	f := newFixtures(t)
-	database := f.database(t, "eu,us")
+	database := migratedURL(t, "eu,us")
 	eu := startNode(t, f.clusterNode("eu-1", database, "--peer-timeout", "5s"))
 	us := startNode(t, f.clusterNode("us-1", database, "--peer-timeout", "5s", "--region", "us", "--join", eu.gossip))
 	nodes := []*running{eu, us}
@@ -85,8 +85,7 @@ func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 	}
 	client := apiclient.REST(t)
 	for shape, subject := range subjects() {
-		token, err := devToken(subject)
-		require.NoError(t, err)
+		token := devToken(subject)
 
 		for _, n := range nodes {
 			for _, message := range []proto.Message{

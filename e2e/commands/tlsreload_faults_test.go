@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -23,8 +22,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/certs"
-	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -41,18 +40,9 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	client := &http.Client{Timeout: wait.Timeout, Transport: &http.Transport{ // each call has a handshake
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: certs.PeerName},
 	}}
-	metrics := func(n *running) string {
-		resp, err := client.Get("https://" + n.ops + "/metrics")
-		require.NoError(t, err)
-		defer resp.Body.Close()
-		text, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		return string(text)
-	}
+	metrics := func(n *running) string { return metricsAt(t, client, "https://"+n.ops) }
 
-	pg, err := postgres.Start(t.Context(), postgres.Options{Durability: postgres.Volatile, CacheInitdb: true})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, pg.Close(context.WithoutCancel(t.Context()))) })
+	pg := testcluster.StartPostgres(t, postgres.Options{Durability: postgres.Volatile, CacheInitdb: true})
 	admin := storagetest.Conn(t, pg.URL("postgres"))
 	requireOutput(t, statusOK, "", "migrate", "--database-url", pg.URL("postgres"), "--regions", "eu")
 	configureDatabase := func(set pemSet) {
@@ -77,8 +67,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		return startNode(t, f.clusterNode(name, databaseURL("write"), append(more, "--follower-url", databaseURL("read"), "--ops-listen", "127.0.0.1:0",
 			"--tls-cert", f.files.Cert, "--tls-key", f.files.Key, "--deadline", "30s", "--peer-timeout", "30s")...))
 	}
-	peerAddr, err := loopback.FreeAddr(t.Context(), loopback.Host())
-	require.NoError(t, err)
+	peerAddr := testcluster.FreeAddr(t)
 	first := start("eu-1", "--peer-listen", peerAddr)
 	second := start("eu-2", "--join", first.gossip)
 	for _, use := range []string{"api", "peer", "database", "database_follower"} {
@@ -145,10 +134,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 func writeUntil(ctx context.Context, stopped *atomic.Bool, client *http.Client, n *running) error {
 	reactions := likewisev1connect.NewReactionServiceClient(client, "https://"+n.addr)
 	for i := 0; !stopped.Load(); i++ {
-		token, err := devToken(fmt.Sprint(n.addr, "-", i))
-		if err != nil {
-			return err
-		}
+		token := devToken(fmt.Sprint(n.addr, "-", i))
 		call, info := connect.NewClientContext(ctx)
 		info.RequestHeader().Set("Authorization", "Bearer "+token)
 		if _, err := reactions.SetReaction(call, &likewisev1.SetReactionRequest{VideoId: "cat", Reaction: likewisev1.Reaction_LIKE}); err != nil {

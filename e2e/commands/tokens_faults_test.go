@@ -10,6 +10,7 @@ import (
 
 	"likewise/e2e/harness/apiclient"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage/storagetest"
 )
 
 // R2: the package auth tests the rules for tokens. This test proves that the flags select these rules.
@@ -18,7 +19,7 @@ func TestTokenFlagsReachTheNode(t *testing.T) {
 	f := newFixtures(t)
 	login := newIssuer(t, f)
 	start := func(flags ...string) *running {
-		return startNode(t, append(f.singleNode(f.database(t, ""), "--dev-secret=false"), flags...))
+		return startNode(t, append(singleNode(storagetest.EmptyURL(t), "--dev-secret=false"), flags...))
 	}
 	strict := start("--jwks-file", login.file, "--jwt-issuer", "ours", "--jwt-audience", "likewise", "--jwt-user-claim", "oid")
 	lax := start("--jwks-file", login.file, "--jwt-issuer", "any", "--jwt-audience", "any")
@@ -40,8 +41,7 @@ func TestTokenFlagsReachTheNode(t *testing.T) {
 		require.NoError(t, readThroughProxy(lax, login.token(t, claims)))
 	}
 
-	token, err := devToken("ann")
-	require.NoError(t, err)
+	token := devToken("ann")
 	for _, flag := range []string{"--dev-secret", "--jwt-secret=" + devSecret} {
 		require.ErrorContains(t, readThroughProxy(start(flag), token), "permission_denied: this node uses the development secret")
 	}

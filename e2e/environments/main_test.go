@@ -51,12 +51,7 @@ func startNode(t *testing.T, cfg cluster.Config) node {
 	return node{Node: c.Nodes()[0], cluster: c, client: c.Client(c.Nodes()[0]), token: token(t, "ann")}
 }
 
-func token(t *testing.T, user string, scopes ...string) string {
-	t.Helper()
-	signed, err := testcluster.Token(user, scopes...)
-	require.NoError(t, err)
-	return signed
-}
+var token = testcluster.Token
 
 func (n node) set(ctx context.Context, reaction likewisev1.Reaction) error {
 	_, err := n.client.SetReaction(verify.WithToken(ctx, n.token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction})
@@ -97,9 +92,7 @@ func verifyAll(t *testing.T, c *testcluster.Cluster) string {
 // startPostgres starts a server for one test, with synchronous_commit = off. An empty binDir selects the installed version.
 func startPostgres(t *testing.T, binDir string) *postgres.Server {
 	t.Helper()
-	server, err := postgres.Start(t.Context(), postgres.Options{BinDir: binDir, Durability: postgres.Volatile})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
+	server := testcluster.StartPostgres(t, postgres.Options{BinDir: binDir, Durability: postgres.Volatile})
 	require.NoError(t, server.CreateDatabase(t.Context(), databaseName))
 	return server
 }

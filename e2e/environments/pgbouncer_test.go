@@ -250,8 +250,8 @@ func (d *switchableDialer) DialContext(ctx context.Context, network, _ string) (
 	return (&net.Dialer{}).DialContext(ctx, network, *d.Load())
 }
 
-// R47: a node must log "connection pooler detected" once for each of its three database URLs. Two URLs lead to
-// PgBouncer from the start. The test redirects the third URL to PgBouncer while the node runs.
+// R47: a node must log "connection pooler detected" once for each of its two database URLs. The follower's URL leads to
+// PgBouncer from the start. The test redirects the primary's URL to PgBouncer while the node runs.
 func TestPgBouncerIsDetectedAtEachURLEvenIfAddedAfterNodeStarts(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))

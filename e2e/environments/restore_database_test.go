@@ -3,7 +3,6 @@
 package environments
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 )
 
@@ -43,10 +43,7 @@ func (p *primary) path(name string) string { return filepath.Join(p.dir, name) }
 
 func (p *primary) start(o postgres.Options) {
 	o.Durability = postgres.CrashSafe
-	server, err := postgres.Start(p.t.Context(), o)
-	require.NoError(p.t, err)
-	p.t.Cleanup(func() { require.NoError(p.t, server.Close(context.WithoutCancel(p.t.Context()))) })
-	p.Server = server
+	p.Server = testcluster.StartPostgres(p.t, o)
 }
 
 func (p *primary) stop() {

@@ -3,7 +3,6 @@
 package environments
 
 import (
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -95,15 +94,8 @@ func postLike(t *testing.T, site, user, secret string, signedAt time.Time) int {
 // notificationsOf returns the notifications on the page that the site shows to an author.
 func notificationsOf(t *testing.T, site, author string) (notifications []string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+site, http.NoBody)
-	require.NoError(t, err)
-	req.Header.Set("Cookie", "example_user="+author)
-	resp, err := (&http.Client{Timeout: wait.Timeout}).Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	for _, item := range regexp.MustCompile(`<li>(.*?)</li>`).FindAllStringSubmatch(string(page), -1) {
+	page := run(t, "curl", "-sf", "--cookie", "example_user="+author, site)
+	for _, item := range regexp.MustCompile(`<li>(.*?)</li>`).FindAllStringSubmatch(page, -1) {
 		notifications = append(notifications, item[1])
 	}
 	return notifications

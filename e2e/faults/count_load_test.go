@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
-
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/check"
 	"likewise/e2e/harness/testcluster"
@@ -20,6 +18,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 )
 
 // countLoad likes videos and reads their counts. Each like comes from a new user, so counts only rise.
@@ -50,31 +49,25 @@ func newCountLoad(t *testing.T, c *testcluster.Cluster, videos int) *countLoad {
 // repeat starts clientsPerNode goroutines for each node. Each goroutine calls the function step with its node, sleeps
 // for the given pause, and starts over, until stop is called or the test ends.
 func (l *countLoad) repeat(nodes []*cluster.Node, clientsPerNode int, pause time.Duration, step func(*cluster.Node)) (stop func()) {
-	ctx, cancel := context.WithCancel(l.t.Context())
-	var clients sync.WaitGroup
-	for i := range len(nodes) * clientsPerNode {
-		clients.Go(func() {
-			for ctx.Err() == nil {
-				step(nodes[i%len(nodes)])
-				storage.Sleep(ctx, pause)
-			}
-		})
-	}
-	l.t.Cleanup(clients.Wait)
-	return func() {
-		cancel()
+	return storagetest.RunJob(l.t, func(ctx context.Context) {
+		var clients sync.WaitGroup
+		for i := range len(nodes) * clientsPerNode {
+			clients.Go(func() {
+				for ctx.Err() == nil {
+					step(nodes[i%len(nodes)])
+					storage.Sleep(ctx, pause)
+				}
+			})
+		}
 		clients.Wait()
-	}
+	})
 }
 
 // like sends one like from a new user to the node n. Successive calls rotate through the videos.
 func (l *countLoad) like(n *cluster.Node) {
 	user := l.users.Add(1)
 	video := l.videos[int(user)%len(l.videos)]
-	token, err := testcluster.Token(fmt.Sprint("user-", user))
-	if !assert.NoError(l.t, err) { //nolint:testifylint // like may run outside the test's goroutine
-		return
-	}
+	token := testcluster.Token(l.t, fmt.Sprint("user-", user))
 	l.tracker.Begin(storage.VideoID(video))
 	resp, err := l.cluster.Client(n).SetReaction(verify.WithToken(l.t.Context(), token),
 		&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})

@@ -83,8 +83,7 @@ func (f *fixture) newWriters(t *testing.T, video storage.VideoID, slot routing.S
 	clients := apiclient.All(t)
 	keys := keysInSlot(video, slot, len(clients))
 	for i, client := range clients {
-		token, err := testcluster.Token(string(keys[i].User))
-		require.NoError(t, err)
+		token := testcluster.Token(t, string(keys[i].User))
 		like := &likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE, IdempotencyKey: "once"}
 		w.likes[client.Name] = func(ctx context.Context) (*likewisev1.SetReactionResponse, error) {
 			resp, err := client.Send(ctx, f.target, apiclient.NewRequest(token, like))

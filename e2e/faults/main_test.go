@@ -86,12 +86,8 @@ func (f *fixture) arm(t *testing.T, fault pgproxy.Fault) *pgproxy.ArmedFault {
 func (f *fixture) lock(t *testing.T, sql string) (unlock func()) {
 	t.Helper()
 	conn := storagetest.Conn(t, f.Config.DatabaseURL)
-	_, err := conn.Exec(t.Context(), "BEGIN; "+sql)
-	require.NoError(t, err)
-	return func() {
-		_, err := conn.Exec(t.Context(), "ROLLBACK")
-		require.NoError(t, err)
-	}
+	storagetest.Exec(t, conn, "BEGIN; "+sql)
+	return func() { storagetest.Exec(t, conn, "ROLLBACK") }
 }
 
 // lockSlot locks a slot's row in the table "slots", which blocks all writes to the slot until unlock is called.

@@ -67,8 +67,7 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	s := &standbyReader{t: t, fixture: start(t, cfg), standby: storagetest.Standby(t)}
 	url := storagetest.StandbyURL(t, s.standby, s.Config.DatabaseURL)
 	s.rival = s.startRival(t, "--follower-url", url).Nodes()[0]
-	_, err := s.db.Exec(t.Context(), lockableVideos)
-	require.NoError(t, err)
+	storagetest.Exec(t, s.db, lockableVideos)
 	newCountLoad(t, s.Cluster, 0).awaitStandbyCounts(t, s.rival)
 	s.standbyDB = storagetest.Conn(t, url)
 	return s

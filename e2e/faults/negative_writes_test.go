@@ -125,8 +125,7 @@ func sendConcurrentLikes(t *testing.T, cfg cluster.Config) (*fixture, *workload.
 	cfg.Args = []string{longDeadline}
 	f := start(t, cfg)
 	nodes, h := []*cluster.Node{f.target, f.startRival(t).Nodes()[0]}, workload.NewHistory()
-	token, err := testcluster.Token(string(likeByAnn.Key.User))
-	require.NoError(t, err)
+	token := testcluster.Token(t, string(likeByAnn.Key.User))
 	unlock := f.lock(t, "LOCK TABLE changes IN SHARE MODE")
 	var replies []func() workload.Op
 	for _, n := range nodes {

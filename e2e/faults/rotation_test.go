@@ -23,6 +23,7 @@ import (
 	"likewise/regions/auth"
 	"likewise/regions/verify"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 )
 
 // nodeSecrets is a JWT secret and a gossip key.
@@ -82,17 +83,13 @@ type rotationLoad struct {
 // start runs the clients. The function stop lets each client finish its round, which ends with a like.
 func (l *rotationLoad) start(t *testing.T) (stop func()) {
 	t.Helper()
-	running, cancel := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	for client := range rotationClients {
-		clients.Go(func() { assert.NoError(t, l.runClient(t.Context(), running, client), "client %d", client) })
-	}
-	stop = func() {
-		cancel()
+	return storagetest.RunJob(t, func(running context.Context) {
+		var clients sync.WaitGroup
+		for client := range rotationClients {
+			clients.Go(func() { assert.NoError(t, l.runClient(t.Context(), running, client), "client %d", client) })
+		}
 		clients.Wait()
-	}
-	t.Cleanup(stop)
-	return stop
+	})
 }
 
 // runClient runs rounds until the context running ends. It sends its calls under ctx.

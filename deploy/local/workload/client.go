@@ -121,7 +121,7 @@ func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply
 
 // backoff returns how long to wait before retrying op. The parameter nodes is the number of nodes in op's region.
 func backoff(op Op, nodes int) time.Duration {
-	delay := detail[*likewisev1.RetryAfter](op.Err).GetDelay()
+	delay := ErrorDetail[*likewisev1.RetryAfter](op.Err).GetDelay()
 	if !delay.IsValid() {
 		return defaultBackoff
 	}

@@ -57,7 +57,7 @@ func attempt(ctx context.Context, node likewisev1connect.ReactionServiceClient, 
 	op.Err = err
 	op.Result.Previous = reactionFromProto(reply.GetPreviousReaction())
 	op.Result.Changed = reply.GetChanged()
-	if current := detail[*likewisev1.VersionMismatch](err); current != nil {
+	if current := ErrorDetail[*likewisev1.VersionMismatch](err); current != nil {
 		op.Result = resultOf(current)
 	}
 
@@ -88,15 +88,16 @@ func OutcomeOf(err error) Outcome {
 			return Failed
 		}
 		return Unknown
-	case detail[*likewisev1.VersionMismatch](err) != nil:
+	case ErrorDetail[*likewisev1.VersionMismatch](err) != nil:
 		return VersionMismatch
-	case detail[*likewisev1.IdempotencyKeyReused](err) != nil:
+	case ErrorDetail[*likewisev1.IdempotencyKeyReused](err) != nil:
 		return KeyReused
-	case detail[*likewisev1.VideoNotActive](err) != nil:
+	case ErrorDetail[*likewisev1.VideoNotActive](err) != nil:
 		return VideoDisabled
-	case !retryable(err), code == connect.CodeResourceExhausted, detail[*likewisev1.NothingChanged](err) != nil:
+	case !retryable(err), code == connect.CodeResourceExhausted, ErrorDetail[*likewisev1.NothingChanged](err) != nil:
 		return Failed
-	case code == connect.CodeUnavailable && detail[*likewisev1.RetryAfter](err) != nil && detail[*likewisev1.OutcomeUnknown](err) == nil:
+	case code == connect.CodeUnavailable && ErrorDetail[*likewisev1.RetryAfter](err) != nil &&
+		ErrorDetail[*likewisev1.OutcomeUnknown](err) == nil:
 		return Failed
 	default:
 		return Unknown
@@ -109,14 +110,14 @@ func retryable(err error) bool {
 	case connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodePermissionDenied,
 		connect.CodeFailedPrecondition, connect.CodeAlreadyExists, connect.CodeNotFound,
 		connect.CodeOutOfRange, connect.CodeUnimplemented:
-		return !connect.IsWireError(err) || detail[*likewisev1.NothingChanged](err) != nil
+		return !connect.IsWireError(err) || ErrorDetail[*likewisev1.NothingChanged](err) != nil
 	default:
 		return err != nil
 	}
 }
 
-// detail returns the first error detail of type T that the server sent with err, or nil.
-func detail[T any](err error) (none T) {
+// ErrorDetail returns the first error detail of type T that the server sent with err, or nil.
+func ErrorDetail[T any](err error) (none T) {
 	if connectErr, ok := errors.AsType[*connect.Error](err); ok {
 		for _, d := range connectErr.Details() {
 			message, _ := d.Value() // nil for a type that this client does not know

@@ -132,9 +132,7 @@ func startChangeReader(s *runner.ScenarioContext) (r *changeReader, stop func())
 	_, err := s.Connect().Exec(s.T.Context(), `CREATE TABLE reader_cursor AS SELECT ''::TEXT AS cursor;
 		CREATE TABLE reader_changes (arrival BIGSERIAL, id TEXT, video_id TEXT, user_id TEXT, reaction TEXT)`)
 	require.NoError(s.T, err)
-	r = &changeReader{s: s}
-	r.token, err = testcluster.Token("reader", auth.ScopeChanges)
-	require.NoError(s.T, err)
+	r = &changeReader{s: s, token: testcluster.Token(s.T, "reader", auth.ScopeChanges)}
 	r.node.Store(s.RandomNode())
 	r.asOf.Store(&time.Time{})
 

@@ -31,14 +31,17 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// Secret signs the tokens that a cluster accepts by default.
+// Secret signs the tokens that a cluster accepts.
 const Secret = "a secret of the end-to-end tests and of nothing else"
 
-// Token returns a user's bearer token, signed with [Secret].
-func Token(user string, scopes ...string) (string, error) { return mintToken(Secret, user, scopes...) }
-
-func mintToken(secret, user string, scopes ...string) (string, error) {
-	return auth.IssueToken([]byte(secret), auth.Claims{Subject: user, Scopes: scopes}, 24*time.Hour)
+// Token returns a user's bearer token, signed with [Secret]. Any goroutine of the test may call it.
+func Token(t testing.TB, user string, scopes ...string) string {
+	t.Helper()
+	token, err := auth.IssueToken([]byte(Secret), auth.Claims{Subject: user, Scopes: scopes}, 24*time.Hour)
+	if err != nil {
+		t.Errorf("signing a token for %q: %v", user, err)
+	}
+	return token
 }
 
 // Cluster is a running set of nodes on one database.
@@ -130,9 +133,7 @@ func withDefaults(t testing.TB, cfg cluster.Config) cluster.Config {
 			return storagetest.GatewayURL(cfg.DatabaseURL, region)
 		}
 	}
-	if cfg.JWTSecret == "" {
-		cfg.JWTSecret = Secret
-	}
+	cfg.JWTSecret = Secret
 	if cfg.StartTimeout == 0 {
 		cfg.StartTimeout = 5 * time.Minute // a migration on CockroachDB runs many jobs in sequence
 	}

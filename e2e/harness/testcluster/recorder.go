@@ -14,6 +14,7 @@ import (
 	"likewise/deploy/local/workload"
 	"likewise/regions/verify"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 )
 
 // Set returns an operation that sets a key's reaction.
@@ -40,8 +41,7 @@ func (c *Cluster) NewRecorder(t testing.TB) *Recorder {
 // Do sends an operation to a node as the key's user, and returns the operation with its outcome. The test fails if the
 // node returns an error code that indicates a bug, such as INTERNAL.
 func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
-	token, err := mintToken(r.cluster.Config.JWTSecret, string(op.Key.User))
-	assert.NoError(r.t, err) //nolint:testifylint // Do may run outside the test's goroutine
+	token := Token(r.t, string(op.Key.User))
 
 	op.Node = n.Name()
 	op.Region = n.Region()
@@ -80,7 +80,7 @@ func (r *Recorder) DoAll(ctx context.Context, nodes []*cluster.Node, ops []workl
 // Without cfg.Regions, the users call all nodes.
 func (c *Cluster) RunWorkload(t testing.TB, cfg workload.Config) (running *workload.Workload, stop func()) {
 	t.Helper()
-	cfg.Token = func(user string) (string, error) { return mintToken(c.Config.JWTSecret, user) }
+	cfg.Token = func(user string) (string, error) { return Token(t, user), nil }
 	if cfg.Regions == nil {
 		for nodes := range slices.Chunk(c.Nodes(), len(c.Nodes())/len(c.Config.Regions)) {
 			region := workload.Region{Name: nodes[0].Region()}
@@ -95,14 +95,5 @@ func (c *Cluster) RunWorkload(t testing.TB, cfg workload.Config) (running *workl
 	running, err := workload.New(cfg)
 	require.NoError(t, err)
 
-	ctx, cancel := context.WithCancel(t.Context())
-	var ended sync.WaitGroup
-	ended.Go(func() { assert.NoError(t, running.Run(ctx)) })
-
-	stop = func() {
-		cancel()
-		ended.Wait()
-	}
-	t.Cleanup(stop)
-	return running, stop
+	return running, storagetest.RunJob(t, func(ctx context.Context) { assert.NoError(t, running.Run(ctx)) })
 }

@@ -83,7 +83,7 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions)
 		require.NoError(t, stored.Settle(t.Context(), c.Config.DatabaseURL))
 	}
 
-	token := func(user string) (string, error) { return mintToken(c.Config.JWTSecret, user) }
+	token := func(user string) (string, error) { return Token(t, user), nil }
 	final, err := h.ReadBack(t.Context(), c.clients(), token, workload.Keys(sent))
 	require.NoError(t, err)
 

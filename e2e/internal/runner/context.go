@@ -48,10 +48,7 @@ type ScenarioContext struct {
 // Do sends an operation to a node once, and returns its error.
 // The checkers see the operation, but it does not count towards the scenario's [Limits].
 func (s *ScenarioContext) Do(ctx context.Context, n *cluster.Node, op workload.Op) error {
-	token, err := testcluster.Token(string(op.Key.User))
-	if err != nil {
-		return err
-	}
+	token := testcluster.Token(s.T, string(op.Key.User))
 
 	op.Node = n.Name()
 	op.Region = n.Region()

@@ -218,9 +218,7 @@ func (s *ScenarioContext) startWorkload(scenario Scenario) (stop func()) {
 		scenario.ConfigureWorkload(&cfg)
 	}
 	if cfg.Mix.ToggledShare > 0 {
-		var err error
-		cfg.Mix.AdminToken, err = testcluster.Token("operator", auth.ScopeAdmin)
-		require.NoError(s.T, err)
+		cfg.Mix.AdminToken = testcluster.Token(s.T, "operator", auth.ScopeAdmin)
 	}
 
 	s.initialPids = map[string]int{}
