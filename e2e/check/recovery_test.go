@@ -8,7 +8,7 @@ import (
 )
 
 // served returns the sample of a successful operation by client 0 in the region "eu". For another client or region,
-// write for example served(1, 2).by(1, "us").
+// write for example served(1, 2).inUS(1).
 func served(called, returned time.Duration) OpSample {
 	return OpSample{Region: "eu", Call: called, Return: returned, Served: true}
 }
@@ -17,8 +17,9 @@ func failed(called, returned time.Duration) OpSample {
 	return OpSample{Region: "eu", Call: called, Return: returned}
 }
 
-func (s OpSample) by(client int, region string) OpSample {
-	s.Client, s.Region = client, region
+func (s OpSample) inUS(client int) OpSample {
+	s.Client = client
+	s.Region = "us"
 	return s
 }
 
@@ -43,26 +44,26 @@ func TestRecoveryTimeLastsUntilEveryRegionServesRequestsAgain(t *testing.T) {
 		samples []OpSample
 		want    time.Duration // -1 if the cluster does not recover
 	}{
-		"immediate recovery": {[]OpSample{served(1000, 1001), served(1000, 1002).by(1, "us"), served(1200, 1201)}, 2},
+		"immediate recovery": {[]OpSample{served(1000, 1001), served(1000, 1002).inUS(1), served(1200, 1201)}, 2},
 		"the slowest region sets the time": {[]OpSample{
-			served(1000, 1001), served(1000, 1050).by(1, "us"), served(1200, 1201),
+			served(1000, 1001), served(1000, 1050).inUS(1), served(1200, 1201),
 		}, 50},
 		"operations called during the fault do not count": {[]OpSample{
-			served(990, 1001), served(1010, 1020), served(1000, 1002).by(1, "us"), served(1200, 1201),
+			served(990, 1001), served(1010, 1020), served(1000, 1002).inUS(1), served(1200, 1201),
 		}, 20},
 		"after a failure every region must serve again": {[]OpSample{
-			served(1000, 1001), served(1000, 1002).by(1, "us"), failed(990, 1090),
-			served(1091, 1093), served(1091, 1095).by(1, "us"), served(1200, 1201),
+			served(1000, 1001), served(1000, 1002).inUS(1), failed(990, 1090),
+			served(1091, 1093), served(1091, 1095).inUS(1), served(1200, 1201),
 		}, 95},
 		"the last of several failures sets the time": {[]OpSample{
-			served(1000, 1001), served(1000, 1002).by(1, "us"), failed(1003, 1050), failed(1003, 1090),
-			served(1060, 1061), served(1060, 1062).by(1, "us"), served(1095, 1096), served(1095, 1097).by(1, "us"), served(1300, 1301),
+			served(1000, 1001), served(1000, 1002).inUS(1), failed(1003, 1050), failed(1003, 1090),
+			served(1060, 1061), served(1060, 1062).inUS(1), served(1095, 1096), served(1095, 1097).inUS(1), served(1300, 1301),
 		}, 97},
 		"a failure after the stable period is ignored": {[]OpSample{
-			served(1000, 1001), served(1000, 1002).by(1, "us"), failed(1003, 1103), served(1200, 1201),
+			served(1000, 1001), served(1000, 1002).inUS(1), failed(1003, 1103), served(1200, 1201),
 		}, 2},
-		"one region never serves":              {[]OpSample{served(1000, 1001), failed(1000, 1300).by(1, "us"), served(1200, 1301)}, -1},
-		"samples end within the stable period": {[]OpSample{served(1000, 1001), served(1000, 1002).by(1, "us"), served(1050, 1060)}, -1},
+		"one region never serves":              {[]OpSample{served(1000, 1001), failed(1000, 1300).inUS(1), served(1200, 1301)}, -1},
+		"samples end within the stable period": {[]OpSample{served(1000, 1001), served(1000, 1002).inUS(1), served(1050, 1060)}, -1},
 		"no samples":                           {nil, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,10 +87,10 @@ func TestUnavailabilityIsLongestWaitOfAnyClient(t *testing.T) {
 		"wait continues through failures":                {[]OpSample{served(0, 10), failed(20, 30), failed(40, 60), served(90, 95)}, Unavailability{0, "eu", 20, 95}},
 		"idle time does not count":                       {[]OpSample{served(0, 1), served(900, 902)}, Unavailability{0, "eu", 900, 902}},
 		"first of two concurrent replies ends the wait":  {[]OpSample{served(0, 40), served(0, 60)}, Unavailability{0, "eu", 0, 40}},
-		"longest wait of several clients":                {[]OpSample{served(0, 10), served(0, 70).by(1, "us"), served(20, 30)}, Unavailability{1, "us", 0, 70}},
-		"client is never served again":                   {[]OpSample{served(0, 10), failed(20, 30), served(0, 40).by(1, "us")}, Unavailability{0, "eu", 20, 1000}},
+		"longest wait of several clients":                {[]OpSample{served(0, 10), served(0, 70).inUS(1), served(20, 30)}, Unavailability{1, "us", 0, 70}},
+		"client is never served again":                   {[]OpSample{served(0, 10), failed(20, 30), served(0, 40).inUS(1)}, Unavailability{0, "eu", 20, 1000}},
 		"wait began before the measured period":          {[]OpSample{served(-500, 20), served(30, 31)}, Unavailability{0, "eu", 0, 20}},
-		"each region of a client is measured separately": {[]OpSample{served(0, 5), failed(10, 20).by(0, "us"), served(30, 35)}, Unavailability{0, "us", 10, 1000}},
+		"each region of a client is measured separately": {[]OpSample{served(0, 5), failed(10, 20).inUS(0), served(30, 35)}, Unavailability{0, "us", 10, 1000}},
 		"no samples": {nil, Unavailability{}},
 	} {
 		t.Run(name, func(t *testing.T) {
