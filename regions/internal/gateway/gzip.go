@@ -79,7 +79,6 @@ func gzipError(err error) *connect.Error {
 }
 
 // newGzipWriter returns a writer with the fastest level. Replies are so repetitive that a higher level saves few bytes.
-// BENCHMARKS.md compares the encoders and levels.
 func newGzipWriter() *gzip.Writer {
 	writer, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // fails only for an unknown level
 	return writer
