@@ -163,7 +163,8 @@ export class Api {
     if (scriptError) return;
 
     const readError = await this.#batchGet(query([id]), token).then(() => undefined, (reason: Error) => reason);
-    // The endless wait stops the retries. Status 0 leaves the write unconfirmed, because a bad network can look like a refusal.
+    // An infinite retryAfter stops the retries.
+    // Status 0 leaves the write unconfirmed, because a bad network can look like a refusal.
     if (readError instanceof TypeError) throw new StatusError(0, "the node's --cors-origins must list this origin", Infinity);
   }
 

@@ -165,7 +165,7 @@ export class LikeButton extends Base implements types.LikeButton {
     const classes = [readonly && 'readonly', likeOnly && 'like-only', hasFlag(this, 'bare') && 'bare'].filter(Boolean);
     this.#build(readonly ? 'span' : 'button');
 
-    // A single side is no group. Otherwise a row of emoji would be many groups with one name.
+    // A like-only button gets no ARIA group. Otherwise a row of emoji would be many groups with one name.
     const isGroup = !likeOnly || this.hasAttribute('label');
     setAttributes(this.#part('group'), {
       'role': isGroup ? 'group' : null,
