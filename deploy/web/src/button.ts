@@ -61,7 +61,7 @@ export class LikeButton extends Base implements types.LikeButton {
     super();
     addStyles(this.#root);
     this.#root.addEventListener('slotchange', () => this.#render());
-    this.#root.addEventListener('click', (event) => {
+    this.addEventListener('click', (event) => {
       // A surrounding link, label or summary must not act on the click. The click still bubbles.
       if (!hasFlag(this, 'readonly')) event.preventDefault();
 
@@ -216,8 +216,10 @@ export class LikeButton extends Base implements types.LikeButton {
   /** Returns the side's own label, or else the common label and the icon's text, such as "Like 🎉". */
   #sideName(kind: 'like' | 'dislike') {
     const label = this.#label(`${kind}-label`);
-    const icon = this.querySelector(`[slot=${kind}-icon]:not(svg, [aria-hidden=true])`)?.textContent?.trim();
-    return icon && !this.hasAttribute(`${kind}-label`) ? `${label} ${icon}` : label;
+    const icon = this.querySelector(`[slot=${kind}-icon]:not(svg, [aria-hidden=true])`);
+    const image = icon?.querySelector('img') ?? icon; // WordPress can replace an emoji with an image
+    const text = icon?.textContent?.trim() || image?.getAttribute('alt');
+    return text && !this.hasAttribute(`${kind}-label`) ? `${label} ${text}` : label;
   }
 
   /** Returns the live count, or the attribute's count until live counts arrive. */

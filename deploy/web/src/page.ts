@@ -3,8 +3,8 @@
 // A change of this list changes the ids of existing pages. The README has a copy.
 const trackingParameter = /^(utm_\w+|fbclid|gclid|gbraid|wbraid|msclkid|mc_cid|mc_eid|_ga|_gl)(=|$)/;
 // A site's root or a script usually serves many pages.
-const sharedPath = /^\/$|^[^?]*(\/index\.html|\.(php|aspx?|jsp|cgi|cfm|pl))$/i;
-const fragmentRoute = /^#[!/]/;
+const sharedPath = /^\/$|^[^?]*(\/index\.html?|\.(php|aspx?|jsp|cgi|cfm|pl))$/i;
+const fragmentRoute = /^#(!|[\w-]*\/)/;
 // A link with an empty href or only a fragment would copy the query of the address.
 const canonicalLink = 'head > link[rel~=canonical i]:not([href=""],[href^="#"])';
 

@@ -1,6 +1,6 @@
 // The settings of all buttons, and the choice of a button's node and token.
 // An attacker may write a <like-button> into a comment, so attributes are less trusted than configure().
-import type { LikeButton, Options, Settings } from '../likewise';
+import type { Options, Settings } from '../likewise';
 import { userOf } from './claims';
 import { Client } from './client';
 
@@ -56,7 +56,7 @@ function tokenOptions(button: Element, url: string): [key: string, options?: Par
 export const hasFlag = (button: Element, name: string) => (button.getAttribute(name) ?? 'false') !== 'false';
 
 /** Returns one client for all buttons with the same node and token. Throws if a URL is invalid. */
-export function clientFor(button: LikeButton, id: string): Client {
+export function clientFor(button: Element, id: string): Client {
   const apiUrl = button.getAttribute('api-url');
   const url = apiUrl === null ? siteNodes()[0] : nodeUrl(apiUrl);
   if (!url) throw new TypeError("the node's address must be an HTTP(S) URL: check api-url, or call configure({ url })");
@@ -76,8 +76,8 @@ export function clientFor(button: LikeButton, id: string): Client {
     group.client.prepare();
   }
 
-  // Only one client can keep clicks in order, so a button stays in its group until its write ends.
-  if (previous && (previous === group || button.view?.state === 'pending')) return previous.client;
+  // Only one client can keep clicks in order, so a button stays in its group until its click is sent.
+  if (previous && (previous === group || previous.client.video(id).hasClickToSend)) return previous.client;
 
   group ??= addGroup(key, { url, visitors, ...options }, token);
   if (previous) group.client.video(id).inherit(previous.client.video(id));

@@ -85,9 +85,13 @@ export class VideoState implements Video {
     return this.#listeners.size > 0;
   }
 
-  /** Is true while the video has a subscriber, or a click to send. */
+  /** Is true during a write, and while a failed click waits for the browser to go online. */
+  get hasClickToSend() {
+    return this.#sending || (!!this.#error && this.#failedOffline);
+  }
+
   get inUse() {
-    return this.watched || this.#sending || (!!this.#error && this.#failedOffline);
+    return this.watched || this.hasClickToSend;
   }
 
   get needsRead() {

@@ -63,6 +63,8 @@ const pageForms = [
   ['phpBB', '/viewtopic.php?t=7', null, '/viewtopic.php', /video-id.*canonical/],
   ['Docsify', '/docs/#/guide?id=setup', null, '/docs/', /set video-id$/],
   ['AngularJS', '/#!/posts/8', '/#!/posts/8', '/', /set video-id$/],
+  ['Backbone', '/app/#posts/8', null, '/app/', /set video-id$/],
+  ['IIS', '/index.htm?id=8', null, '/index.htm', /video-id.*canonical/],
   ['React Router', '/posts/9?tab=comments', null, '/posts/9'],
   ['Vue Router, one link for all routes', '/posts/10', '/', '/', /video-id.*canonical/],
   ['tracked address', '/?utm_source=mail&fbclid=x', null, '/'],
@@ -163,6 +165,7 @@ describe('like-button', { concurrency: 3 }, () => {
       await icon.click();
       assert.deepEqual(await page.evaluate(() => events.splice(0)), ['reaction', 'click']);
     }
+    await page.locator('like-button').first().click({ position: { x: 1, y: 1 } }); // outside the round border
     assert.equal(await page.evaluate(() => location.hash), '');
     assert.equal(await page.locator(':checked, [open]').count(), 0);
 
@@ -197,6 +200,14 @@ describe('like-button', { concurrency: 3 }, () => {
     await page.getByText('🎉').click();
     await shows(page, '1/0 like ready');
     assert.deepEqual(await visibleCounts(), ['1', '7']);
+  });
+
+  scenario('an image as the icon adds its alternative text to the name', async (visit) => {
+    const page = await open(visit, `<like-button like-only><img slot="like-icon" alt="Parrot"></like-button>
+      <like-button like-only><i slot="like-icon"><img alt="🎉"></i></like-button>`);
+
+    const names = (await page.locator('body').ariaSnapshot()).match(/button ".*?"/g);
+    assert.deepEqual(names, ['button "Like Parrot"', 'button "Like 🎉"']);
   });
 
   scenario('buttons show the next user when they return, and after refresh', async (visit) => {
@@ -410,7 +421,8 @@ describe('like-button', { concurrency: 3 }, () => {
     for (const scheme of ['light', 'dark']) {
       await page.evaluate((value) => (document.documentElement.style.colorScheme = value), scheme);
       await twoFrames(page);
-      const violations = await page.evaluate(async () => (await axe.run({ resultTypes: ['violations'] })).violations);
+      const { passes, violations } = await page.evaluate(() => axe.run({ resultTypes: ['violations'] }));
+      assert.ok(passes.some(({ id }) => id === 'label-content-name-mismatch'), 'axe-core compared the names with the visible text');
       assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map((found) => `${scheme} ${id} ${found.html} ${found.failureSummary}`)), []);
     }
   }, { viewport: { width: 1400, height: 900 } });

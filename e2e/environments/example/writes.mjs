@@ -161,6 +161,25 @@ describe('writes', { concurrency: 3 }, () => {
     });
   }
 
+  scenario('the attribute token can change after a click failed offline, and no outdated click is sent', async (visit) => {
+    visit.expectedErrors = /net::ERR_/;
+    await visit.context.clock.install();
+    const { page, buttons } = await openPair(visit);
+    await visit.context.setOffline(true);
+    await click(page, 'like');
+    await click(page, 'like');
+    await page.clock.fastForward(20_000);
+    await shows(page, '1/0 like error');
+
+    await setToken(buttons.first(), renewedToken());
+    await click(page, 'dislike');
+    await visit.context.setOffline(false);
+    await shows(page, '0/1 dislike ready');
+    await buttons.last().locator('[data-state=ready]').waitFor();
+    assert.equal(visit.count(votes), 2, 'only the unconfirmed click and the last click are sent');
+    assert.equal(await visit.storedReaction(), 'DISLIKE');
+  });
+
   scenario('a token route that redirects to a login page on another origin lets a visitor like', async (visit) => {
     visit.expectedErrors = /CORS policy|ERR_FAILED/;
     visit.token = (response) => redirect(response, `${unlisted}/login`);
