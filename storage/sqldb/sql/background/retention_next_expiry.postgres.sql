@@ -9,7 +9,7 @@ SELECT least(
          min((SELECT min(r.updated_at) FROM {{.Schema}}reactions AS r WHERE r.slot = s.slot AND r.reaction = 0)) + $2::FLOAT8 * INTERVAL '1 second',
          min((SELECT min(i.expires_at) FROM {{.Schema}}idempotency AS i WHERE i.slot = s.slot AND i.key <> '')),
          (SELECT min(updated_at) FROM {{.Schema}}counter_shards WHERE video_id >= '' AND likes = 0 AND dislikes = 0) + $2::FLOAT8 * INTERVAL '1 second',
-         (SELECT min(started_at) FROM {{.Schema}}likewise_clears) + $2::FLOAT8 * INTERVAL '1 second',
-         (SELECT min(started_at) FROM {{.Schema}}likewise_cleared_reactions) + $2::FLOAT8 * INTERVAL '1 second',
+         (SELECT min(started_at) FROM {{.Schema}}likewise_clears WHERE started_at >= TIMESTAMPTZ '1970-01-01') + $2::FLOAT8 * INTERVAL '1 second',
+         (SELECT min(started_at) FROM {{.Schema}}likewise_cleared_reactions WHERE started_at >= TIMESTAMPTZ '1970-01-01') + $2::FLOAT8 * INTERVAL '1 second',
          now() + INTERVAL '10 minutes') - now()
   FROM {{.Schema}}slots AS s WHERE s.slot >= 0;
